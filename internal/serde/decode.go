@@ -64,8 +64,11 @@ type Decoded struct {
 }
 
 // Unavailable reports whether the registry did not answer or was not asked, so that the same bytes may decode later.
-func (d Decoded) Unavailable() bool {
-	return errors.Is(d.Err, errUnavailable) || errors.Is(d.Err, errManyUnknown)
+func (d Decoded) Unavailable() bool { return IsUnavailable(d.Err) }
+
+// IsUnavailable is Decoded.Unavailable for an error.
+func IsUnavailable(err error) bool {
+	return errors.Is(err, errUnavailable) || errors.Is(err, errManyUnknown)
 }
 
 // BySchema reports whether the bytes name a schema of the registry, whether or not they could be decoded by it.

@@ -8,6 +8,7 @@
 //	I3  only the configured registry is contacted: no record, schema or response can make the package open another address or a file
 //	I4  lookups are cached, and those that fail are rate-limited, so records with random schema ids do not flood the registry
 //	I5  if the registry has a record's schema and it cannot be used, the record's format is not guessed
+//	I6  neither the result of a Redaction nor its error has a byte of a field that it drops or replaces
 //
 // A Registry runs one goroutine for each schema that it is loading, for at most ten seconds.
 package serde

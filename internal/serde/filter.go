@@ -78,14 +78,7 @@ func ParseFilter(text string, ignoreCase bool) (*Filter, error) {
 
 // newCondition builds a condition from the three parts that conditionPattern has matched.
 func newCondition(path, operator, value string, ignoreCase bool) condition {
-	c := condition{operator: operator}
-	if strings.HasPrefix(path, "$.") { // the root in JSONPath
-		path = path[1:]
-	}
-	for _, name := range nameOfPath().FindAllString(path, -1) {
-		name, _ = unquote(name)
-		c.path = append(c.path, name)
-	}
+	c := condition{path: parsePath(path), operator: operator}
 	c.text, c.quoted = unquote(value)
 	if ignoreCase {
 		c.text = strings.ToLower(c.text)
@@ -96,6 +89,18 @@ func newCondition(path, operator, value string, ignoreCase bool) condition {
 		c.time = t
 	}
 	return c
+}
+
+// parsePath returns the names in a text that pathPattern has matched.
+func parsePath(text string) (path []string) {
+	if strings.HasPrefix(text, "$.") { // the root in JSONPath
+		text = text[1:]
+	}
+	for _, name := range nameOfPath().FindAllString(text, -1) {
+		name, _ = unquote(name)
+		path = append(path, name)
+	}
+	return path
 }
 
 func unquote(word string) (_ string, quoted bool) {

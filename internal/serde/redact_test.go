@@ -1,0 +1,134 @@
+package serde
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/sr"
+
+	"github.com/quire-log/quire/internal/testing/must"
+)
+
+// redaction reads edits such as "a.b c=1". One with an equals sign is a replacement.
+func redaction(edits string) *Redaction {
+	var drops, sets []string
+	for e := range strings.FieldsSeq(edits) {
+		if strings.Contains(e, "=") {
+			sets = append(sets, e)
+		} else {
+			drops = append(drops, e)
+		}
+	}
+	return must.Get(ParseRedaction(drops, sets, false))
+}
+
+func registerPeople(f fake) {
+	f.register("avro", sr.TypeAvro, `{"type":"record","name":"P","fields":[
+		{"name":"n","type":["int","long"]},{"name":"name","type":"string"},{"name":"nick","type":"string","default":"none"},
+		{"name":"cards","type":{"type":"array","items":["null",{"type":"record","name":"C","fields":[{"name":"no","type":["string","null"]}]}]}},
+		{"name":"tags","type":{"type":"map","values":"string"}}]}`)
+	f.register("proto", sr.TypeProtobuf, `syntax = "proto3"; message Other { int32 x = 1; }
+		message P { int64 n = 1; string name = 2; repeated C cards = 3; message C { optional string no = 1; } }`)
+	f.register("json", sr.TypeJSON, `{"type":"object","properties":{"name":{"type":"string"}},"required":["name"]}`)
+}
+
+func TestRedaction(t *testing.T) {
+	f := newFake(t)
+	registerPeople(f)
+	const avro = `{"n":1,"name":"SECRET","nick":"SECRET","cards":[{"no":"SECRET"},null],"tags":{"a":"b","mail":"SECRET"}}`
+	for _, c := range []struct{ subject, edits, value, want string }{
+		{"", "a.b", `{"a":[{"b":"SECRET","c":1.10},[{"\u0062":1,"b":"SECRET"}],3],"b":12345678901234567890}`,
+			`{"a":[{"c":1.10},[{}],3],"b":12345678901234567890}`},
+		{"", `"x.y" a=0 b=0 c=null d=x e={"f":1} absent=1`, `{"x.y":"SECRET","a":"SECRET","b":7,"c":"SECRET","d":7,"e":[]}`,
+			`{"a":"0","b":0,"c":null,"d":"x","e":{"f":1}}`},
+		{"", "a", `SECRET`, "it is not JSON"},
+		{"", "a", `{"a":"SECRET"`, "it is not JSON"},
+		{"", "a.b", `{"a":"{\"b\":\"SECRET\"}"}`, "holds JSON of its own"},
+		{"", "a", "\x00\x00\x00\x00\x63{\"a\":\"SECRET\"}", "cannot be decoded"},
+		{"avro", "name=0 nick cards.no tags.mail", avro, `{"n":1,"name":"0","nick":"none","cards":[{"no":null},null],"tags":{"a":"b"}}`},
+		{"avro", "name", avro, "give it a value with --set name=VALUE"},
+		{"avro", "n=x", avro, "does not fit its schema: field n"},
+		{"proto", "name cards.no n=5", `{"n":1,"name":"SECRET","cards":[{"no":"SECRET"}]}`, `{"n":"5","name":"","cards":[{}]}`},
+		{"json", "name=x mail", `{"name":"SECRET","mail":"SECRET"}`, `{"name":"x"}`},
+		{"json", "name", `{"name":"SECRET"}`, "does not fit its schema"},
+	} {
+		data := []byte(c.value)
+		if c.subject != "" {
+			encoder := must.Get(f.client.Encoder(t.Context(), c.subject, map[string]string{"proto": "P"}[c.subject]))
+			data = must.Get(encoder.Encode(data))
+		}
+		edited, err := redaction(c.edits).Apply(t.Context(), f.client, Field{Data: data})
+		got := string(f.client.Decode(t.Context(), Field{Data: edited}, Auto).JSON)
+		if err != nil {
+			got = err.Error()
+		}
+		if !strings.Contains(got, c.want) || strings.Contains(got+string(edited), "SECRET") {
+			t.Errorf("%s of %s %s: got %s in %q, want %s", c.edits, c.subject, c.value, got, edited, c.want)
+		}
+	}
+}
+
+func TestRedactionKeepsWhatItDoesNotEdit(t *testing.T) {
+	f := newFake(t)
+	registerPeople(f)
+	apply := func(edits string, field Field) ([]byte, error) { return redaction(edits).Apply(t.Context(), f.client, field) }
+	encoder := must.Get(f.client.Encoder(t.Context(), "avro", ""))
+	person := func(name string) []byte {
+		return must.Get(encoder.Encode([]byte(`{"n":{"long":1},"name":"` + name + `","cards":[],"tags":{}}`)))
+	}
+	if got := must.Get(apply("name=x", Field{Data: person("SECRET")})); !bytes.Equal(got, person("x")) {
+		t.Errorf("the branch of a union has changed: %q", got)
+	}
+	proto := must.Get(must.Get(f.client.Encoder(t.Context(), "proto", "P")).Encode([]byte(`{"name":"SECRET"}`)))
+	const headerBytes = idPrefixBytes + 2
+	if got := must.Get(apply("name", Field{Header: proto[:headerBytes], Data: proto[headerBytes:]})); got == nil || len(got) > 0 {
+		t.Errorf("with the schema in a header, the empty message is %#v", got)
+	}
+	if _, err := apply("name", Field{Data: slices.Concat(proto, []byte("\x4a\x06SECRET"))}); !errors.Is(err, ErrUnreadable) {
+		t.Errorf("a field that the schema lacks: %v", err)
+	}
+	if got := must.Get(apply("name", Field{})); got != nil {
+		t.Errorf("a tombstone became %q", got)
+	}
+}
+
+func TestRedactionNamesAFieldThatMatchesNothing(t *testing.T) {
+	x := redaction("a.emial b")
+	must.Get(x.Apply(t.Context(), nil, Field{Data: []byte(`{"a":{"email":1},"b":2}`)}))
+	if got, want := x.Unmatched(), "no record has a field a.emial; did you mean a.email?"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	must.Get(x.Apply(t.Context(), nil, Field{Data: []byte(`{"a":{"emial":null}}`)}))
+	if got := x.Unmatched(); got != "" {
+		t.Error(got)
+	}
+	for _, wrong := range [][2][]string{{{""}}, {{"."}}, {{"a=1"}}, {{"a b"}}, {nil, {"a"}}, {{"a"}, {"a.b=1"}}} {
+		if _, err := ParseRedaction(wrong[0], wrong[1], false); err == nil {
+			t.Errorf("%q was accepted", wrong)
+		}
+	}
+}
+
+func FuzzRedaction(f *testing.F) {
+	f.Add("a.b", "c=1", `{"a":[{"b":1,"c":"x"}],"c":"y"}`)
+	f.Add(`"a b"`, `d="`, ` [{"a b":{}},{"d":[]}] `)
+	f.Fuzz(func(t *testing.T, drop, set, value string) {
+		x, err := ParseRedaction([]string{drop}, []string{set}, false)
+		if err != nil || value == "" {
+			return
+		}
+		edited, err := x.Apply(t.Context(), nil, Field{Data: []byte(value)})
+		if err != nil {
+			return
+		}
+		again := must.Get(ParseRedaction([]string{drop}, nil, false))
+		_, err = again.Apply(t.Context(), nil, Field{Data: edited})
+		if !json.Valid(edited) || (err == nil && again.Unmatched() == "") {
+			t.Errorf("the result is %q", edited)
+		}
+	})
+}
