@@ -105,7 +105,7 @@ func TestCompletions(t *testing.T) {
 		{"topic create --ret", "--retention"},
 		{"topic create ", ""},
 		{"consume orders --fo", "--follow --format"},
-		{"consume orders ", ""},
+		{"produce orders ", ""},
 		{"consume --from ", "start end"},
 		{"consume orders --format ms", "msgpack"},
 		{"consume orders --show key,va", "key,value"},

@@ -67,6 +67,7 @@ func TestBadInput(t *testing.T) {
 	c.want("GET /topics?limit=0", 400, "limit")
 	c.want("GET /topics?offset=9", 200, `"topics":[]`)
 	c.want("GET /topics/t/records?from=time", 400, "parameter at")
+	c.want("GET /topics/t/records?until=noon", 400, "until")
 	c.want("GET /topics/t/records?cursor=0:-1", 400, "cursor")
 	c.want("GET /topics/t/records?partition=1", 400, "from 0 to 0")
 	c.want("GET /topics/t/partitions/-1", 404, "no partition")
@@ -139,6 +140,21 @@ func TestOneConsoleShowsTheCluster(t *testing.T) {
 			}
 		}
 		if diff := cmp.Diff(want, searchAll(c, "/topics/t/records?"+query)); diff != "" {
+			t.Errorf("%s:\n%s", query, diff)
+		}
+	}
+	from, until := records[0].Timestamp.UnixMilli(), records[0].Timestamp.UnixMilli()+100_000
+	inWindow, beforeEnd := map[int32][]int64{}, map[int32][]int64{}
+	for _, r := range records {
+		if ms := r.Timestamp.UnixMilli(); ms < until {
+			beforeEnd[r.Partition] = slices.Insert(beforeEnd[r.Partition], 0, r.Offset)
+			if ms >= from {
+				inWindow[r.Partition] = append(inWindow[r.Partition], r.Offset)
+			}
+		}
+	}
+	for query, want := range map[string]map[int32][]int64{fmt.Sprint("from=time&at=", from): inWindow, "from=newest": beforeEnd} {
+		if diff := cmp.Diff(want, searchAll(c, fmt.Sprintf("/topics/t/records?limit=7&until=%d&%s", until, query))); diff != "" {
 			t.Errorf("%s:\n%s", query, diff)
 		}
 	}

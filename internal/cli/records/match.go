@@ -14,17 +14,17 @@ import (
 	"github.com/quire-log/quire/internal/serde"
 )
 
-// A matcher holds the filters of `quire consume` for keys, headers and substrings. A record must pass all that are given.
+// A matcher holds the filters of a selection for keys, headers and substrings. A record must pass all that are given.
 type matcher struct {
 	keys, headers      []string
 	keyPart, valuePart string
 }
 
 func (m *matcher) define(flags *pflag.FlagSet) {
-	flags.StringArrayVarP(&m.keys, "key", "k", nil, "print only records with this `KEY`; repeat it for any of several")
-	flags.StringArrayVarP(&m.headers, "header", "H", nil, "print only records with this header, as `NAME[=VALUE]`; may be repeated")
-	flags.StringVar(&m.keyPart, "key-contains", "", "print only records whose key contains `TEXT`")
-	flags.StringVar(&m.valuePart, "value-contains", "", "print only records whose value contains `TEXT`")
+	flags.StringArrayVarP(&m.keys, "key", "k", nil, "take only records with this `KEY`; repeat it for any of several")
+	flags.StringArrayVarP(&m.headers, "header", "H", nil, "take only records with this header, as `NAME[=VALUE]`; may be repeated")
+	flags.StringVar(&m.keyPart, "key-contains", "", "take only records whose key contains `TEXT`")
+	flags.StringVar(&m.valuePart, "value-contains", "", "take only records whose value contains `TEXT`")
 }
 
 // check refuses an empty filter, which is often an unset variable in a script, and would pass every record.
@@ -83,7 +83,7 @@ func (d *decoder) test(ctx context.Context, r *kgo.Record, f serde.Field, format
 	}
 	decoded := d.decodeField(ctx, f, format)
 	if decoded.Unavailable() {
-		return false, untestable("the filter", r, decoded.Err)
+		return false, d.untestable("the filter", r, decoded.Err)
 	}
 	return slices.ContainsFunc(decoded.Texts(), passes), nil
 }

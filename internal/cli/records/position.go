@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -98,7 +97,10 @@ func (p position) offset() kgo.Offset {
 type span struct {
 	next, end int64
 	logEnd    int64 // the end offset of the partition
+	exhausted bool  // a consumer gets no more records before end
 }
+
+func (s *span) isFinished() bool { return s.exhausted || s.next >= s.end }
 
 // spansOf finds two positions in some partitions of a topic, or in all. A position outside a log moves to its nearest end.
 // If committed is set, a position does not count the records of open and aborted transactions.
@@ -156,31 +158,30 @@ func spansOf(
 	}
 	spans := map[int32]*span{}
 	for p := range ends {
-		spans[p.Partition] = &span{found[0][p], found[1][p], ends[p]}
+		spans[p.Partition] = &span{next: found[0][p], end: found[1][p], logEnd: ends[p]}
 	}
 	return spans, nil
 }
 
-// dropExhausted deletes the spans that have no record left for a consumer. franz-go does not tell when it has passed aborted
-// records or emptied batches, waits behind an open transaction, or finds its records deleted.
-func dropExhausted(ctx context.Context, a *client.Admin, t *kmsg.MetadataResponseTopic, spans map[int32]*span, committed bool) error {
-	sc := scanner{a, t, committed}
+// findExhausted returns those of some partitions whose spans have no record left for a consumer. franz-go does not tell when it has
+// passed aborted records or emptied batches, waits behind an open transaction, or finds its records deleted.
+func findExhausted(ctx context.Context, sc scanner, partitions []int32, spans map[int32]*span) (exhausted []int32, _ error) {
 	if err := sc.refresh(ctx); err != nil {
-		return err
+		return nil, err
 	}
-	for _, p := range slices.Sorted(maps.Keys(spans)) {
+	for _, p := range partitions {
 		rest, hasRecord := *spans[p], false
 		err := sc.scan(ctx, p, &rest, 64<<10, func(int64) bool {
 			hasRecord = true
 			return false
 		})
 		if errors.As(err, new(*unreadError)) {
-			return nil // the consumer gets the same answer, and retries or fails
+			break // the consumer gets the same answer, and retries or fails
 		}
 		if err != nil || hasRecord {
-			return err // one partition with records is reason enough to wait
+			return exhausted, err // one partition with records is reason enough to wait
 		}
-		delete(spans, p)
+		exhausted = append(exhausted, p)
 	}
-	return nil
+	return exhausted, nil
 }

@@ -42,10 +42,14 @@ func (sc *scanner) refresh(ctx context.Context) error {
 		return err
 	}
 	if now.TopicID != sc.topic.TopicID {
-		return fmt.Errorf("topic %s was deleted and created again", *now.Topic)
+		return recreated(*now.Topic)
 	}
 	sc.topic = now
 	return nil
+}
+
+func recreated(topic string) error {
+	return fmt.Errorf("topic %s was deleted and created again", topic)
 }
 
 // countBackAll is countBack for each partition of ends.

@@ -19,12 +19,13 @@ import (
 	"github.com/quire-log/quire/internal/serde"
 )
 
-// A decoder decodes and filters the records of `quire consume`.
+// A decoder decodes and filters the records of a selection.
 type decoder struct {
 	matcher
 	keyFormat, valueFormat, where string
 	ignoreCase                    bool
 	url                           *string
+	namesTopics                   bool // messages name a record's topic, since there are several
 
 	registry *serde.Registry
 	// builtIn is set if no registry is configured. The cluster is asked for its own once, when a record first needs one.
@@ -43,7 +44,7 @@ func (d *decoder) define(flags *pflag.FlagSet) {
 	flags.StringVar(&d.keyFormat, "key-format", "", "decode keys as `FORMAT`")
 	command.Offer(flags, "format", serde.Formats...)
 	command.Offer(flags, "key-format", serde.Formats...)
-	flags.StringVar(&d.where, "where", "", "print only records whose decoded value meets `CONDITIONS`, such as 'status = paid and total > 20'")
+	flags.StringVar(&d.where, "where", "", "take only records whose decoded value meets `CONDITIONS`, such as 'status = paid and total > 20'")
 	flags.BoolVarP(&d.ignoreCase, "ignore-case", "i", false, "ignore case in --where, --key, --header, --key-contains and --value-contains")
 	d.url = connect.RegistryFlag(flags)
 	d.matcher.define(flags)
@@ -100,34 +101,38 @@ func (d *decoder) usesRegistry(ctx context.Context, f serde.Field, format serde.
 	return d.registry != nil
 }
 
-// decode returns the JSON to print for the key and the value, or nil for their bytes. It reports whether the record passes the filter.
-// It fails if the filter needs a registry that does not answer, because the record may be one that is looked for.
-func (d *decoder) decode(ctx context.Context, r *kgo.Record) (key, value []byte, passes bool, err error) {
-	if passes, err = d.matches(ctx, r); !passes {
-		return nil, nil, false, err
+// passes reports whether a record passes all filters. It also returns the decoded value if --where has needed that.
+// It fails if a filter needs a registry that does not answer, because the record may be one that is looked for.
+func (d *decoder) passes(ctx context.Context, r *kgo.Record) (_ *serde.Decoded, passes bool, err error) {
+	if passes, err = d.matches(ctx, r); !passes || d.filter == nil {
+		return nil, passes, err
 	}
-	valueField := fieldOf(r, false)
-	var decoded serde.Decoded
-	if d.filter != nil || d.mayShow(ctx, valueField, d.valueFormat) {
-		decoded = d.decodeField(ctx, valueField, d.valueFormat)
+	value := d.decodeField(ctx, fieldOf(r, false), d.valueFormat)
+	if value.Err = value.WhyNoJSON(r.Value); value.Unavailable() {
+		return nil, false, d.untestable("--where", r, value.Err)
 	}
-	if d.filter != nil {
-		if decoded.Err = decoded.WhyNoJSON(r.Value); decoded.Unavailable() {
-			return nil, nil, false, untestable("--where", r, decoded.Err)
-		}
+	d.warn(ctx, r, "value", value)
+	d.filter.Survey(&d.survey, value.JSON)
+	return &value, d.filter.Passes(value.JSON), nil
+}
+
+// show returns the JSON to print for the key and the value, or nil for their bytes. decoded is what passes has returned.
+func (d *decoder) show(ctx context.Context, r *kgo.Record, decoded *serde.Decoded) (key, value []byte) {
+	if decoded != nil {
+		value = d.shown(*decoded, d.valueFormat)
+	} else {
+		value = d.showField(ctx, r, "value", fieldOf(r, false), d.valueFormat)
 	}
-	d.warn(ctx, r, "value", decoded)
-	d.filter.Survey(&d.survey, decoded.JSON)
-	if !d.filter.Passes(decoded.JSON) {
-		return nil, nil, false, nil
+	return d.showField(ctx, r, "key", fieldOf(r, true), d.keyFormat), value
+}
+
+func (d *decoder) showField(ctx context.Context, r *kgo.Record, what string, f serde.Field, format string) []byte {
+	if !d.mayShow(ctx, f, format) {
+		return nil
 	}
-	value = d.shown(decoded, d.valueFormat)
-	if keyField := fieldOf(r, true); d.mayShow(ctx, keyField, d.keyFormat) {
-		decoded = d.decodeField(ctx, keyField, d.keyFormat)
-		d.warn(ctx, r, "key", decoded)
-		key = d.shown(decoded, d.keyFormat)
-	}
-	return key, value, true, nil
+	decoded := d.decodeField(ctx, f, format)
+	d.warn(ctx, r, what, decoded)
+	return d.shown(decoded, format)
 }
 
 // mayShow reports whether a field may be printed in its decoded form.
@@ -152,9 +157,21 @@ func (d *decoder) hint() {
 }
 
 // untestable is the error of a filter that needs a registry that does not answer.
-func untestable(filter string, r *kgo.Record, cause error) error {
-	return fmt.Errorf("%s cannot test offset %d of partition %d, because %s; try again when it is back",
-		filter, r.Offset, r.Partition, command.Printable(cause.Error()))
+func (d *decoder) untestable(filter string, r *kgo.Record, cause error) error {
+	return fmt.Errorf("%s cannot test %s, because %s; try again when it is back", filter, d.placeOf(r), command.Printable(cause.Error()))
+}
+
+// placeOf names a record in a message.
+func (d *decoder) placeOf(r *kgo.Record) string {
+	return fmt.Sprintf("offset %d of partition %d%s", r.Offset, r.Partition, d.ofTopic(" of ", r.Topic))
+}
+
+// ofTopic returns the words by which a message names a topic, or "" if there is only one.
+func (d *decoder) ofTopic(before, topic string) string {
+	if !d.namesTopics {
+		return ""
+	}
+	return before + topic
 }
 
 // fieldOf returns the key or the value of a record.
@@ -190,8 +207,7 @@ func (d *decoder) warn(ctx context.Context, r *kgo.Record, what string, decoded 
 		what += fmt.Sprintf(" (schema %d)", decoded.SchemaID)
 	}
 	if d.warnings++; d.warnings <= warningsMax {
-		fmt.Fprintf(d.stderr, "Warning: the %s at offset %d of partition %d is not decoded: %s.\n",
-			what, r.Offset, r.Partition, command.Printable(decoded.Err.Error()))
+		fmt.Fprintf(d.stderr, "Warning: the %s at %s is not decoded: %s.\n", what, d.placeOf(r), command.Printable(decoded.Err.Error()))
 	} else if d.warnings == warningsMax+1 {
 		fmt.Fprintln(d.stderr, "Warning: more are not decoded.")
 	}

@@ -101,6 +101,10 @@ test('records are sought, filtered and tailed', async () => {
   await page.getByLabel('Time', { exact: true }).evaluate((input, value) => { input.value = value; }, timestamp.replace(' ', 'T'));
   await press('Search');
   await see('2,507', rows('Records').first());
+  const end = await rows('Records').nth(3).locator('td').nth(2).innerText();
+  await page.getByLabel('End before').evaluate((input, value) => { input.value = value; }, end.replace(' ', 'T'));
+  await press('Search');
+  await see(/^3 records · searched ([\d,]+) of \1 offsets/);
 
   await open('/topics/shop-orders');
   await press('Follow');

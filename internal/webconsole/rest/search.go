@@ -33,6 +33,7 @@ type search struct {
 	from               string
 	at                 int64
 	atTime             map[int32]*foundOffset // for from=time, of the partitions that the cursor lacks
+	times              serde.Window
 	cursor             cursor
 	limit              int
 	key, value, header needle
@@ -126,6 +127,11 @@ func searchRecords(c *call) (any, error) {
 	if s.at < 0 && (s.from == "offset" || s.from == "time") {
 		return nil, cmp.Or(c.invalid, badRequest("from=%s needs the parameter at", s.from))
 	}
+	s.times = serde.AllTime
+	s.times.Until = c.number("until", s.times.Until, 0, math.MaxInt64)
+	if s.from == "time" {
+		s.times.From = s.at
+	}
 	if s.cursor, err = parseCursor(c.query.Get("cursor")); err != nil {
 		return nil, err
 	}
@@ -135,6 +141,9 @@ func searchRecords(c *call) (any, error) {
 func (s *search) backward() bool { return s.from == "newest" }
 
 func (s *search) join(runs []*run, gaps Gaps) (any, error) {
+	for _, r := range runs { // during an upgrade, a broker may not know the window
+		r.Records = slices.DeleteFunc(r.Records, func(v recordView) bool { return !s.times.Contains(v.Timestamp) })
+	}
 	v := searchResult{Gaps: gaps, Records: s.merge(runs)}
 	for _, r := range runs {
 		if r.Next >= 0 {
@@ -276,7 +285,7 @@ func (s *search) window(r *run, from record.Offset) (found []recordView, read in
 
 // collect appends a record if it passes the filters.
 func (s *search) collect(found []recordView, in *run, e record.Entry, r *record.Record) []recordView {
-	if !s.header.empty() && !s.header.inHeaders(r) {
+	if !s.times.Contains(r.Timestamp) || (!s.header.empty() && !s.header.inHeaders(r)) {
 		return found
 	}
 	if s.committed && (isControl(e) || in.transaction(e) != "") {

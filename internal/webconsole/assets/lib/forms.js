@@ -43,9 +43,13 @@ export const checkbox = (label, checked, set) => html`<label class="check"><inpu
 /** @param {string} label */
 export const searchField = (label) => field(label, { type: 'search', value: param('search'), onInput: withValue((search) => setParams({ search, skip: '' })) });
 
+/** A field for a local time. @param {string} label @param {string} name @param {string} initial in ms, or empty */
+export const timeField = (label, name, initial, required = false) =>
+  field(label, { key: label, name, type: 'datetime-local', step: 'any', required, defaultValue: initial && localTime(Number(initial)) });
+
 /** The field "at", for an offset or a local time. @param {string} kind @param {string} initial an offset, or ms */
 export const positionField = (kind, initial) => kind === 'time'
-  ? field('Time', { key: kind, name: 'at', type: 'datetime-local', step: 'any', required: true, defaultValue: initial && localTime(Number(initial)) })
+  ? timeField('Time', 'at', initial, true)
   : field('Offset', { key: kind, name: 'at', type: 'number', min: 0, required: true, defaultValue: initial });
 
 /** @param {string} kind @param {Values} values */

@@ -1,7 +1,7 @@
 // The form above a topic's records. Its state is in the URL, under the names of the API's parameters.
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { count, time } from '../lib/format.js';
-import { checkbox, field, positionField, positionOf, select, valuesOf } from '../lib/forms.js';
+import { checkbox, field, positionField, positionOf, select, timeField, valuesOf } from '../lib/forms.js';
 import { param, setParams } from '../lib/router.js';
 import { badge, html } from '../lib/widgets.js';
 import { formatNames } from './record.js';
@@ -14,14 +14,15 @@ const texts = ['text', 'value', 'key', 'header', 'where'];
 const summaries = {
   partition: (n) => `Partition ${n}`,
   from: (start) => ({ offset: `From offset ${count(Number(param('at')))}`, time: `From ${time(Number(param('at')))}`, oldest: 'Oldest first' })[start] ?? starts[start],
+  until: (ms) => `Before ${time(Number(ms))}`,
   key: (text) => `Key: ${text}`, value: (text) => `Value: ${text}`, header: (text) => `Header: ${text}`, where: (text) => text,
   ignoreCase: () => 'Any case', committed: () => 'Committed', keyFormat: (format) => `Keys: ${formatNames[format]}`, valueFormat: (format) => `Values: ${formatNames[format]}`,
 };
 
 export const searchParams = ['text', 'at', ...Object.keys(summaries)];
 
-/** Whether the records are chosen by their content. */
-export const isSearch = () => texts.some(param);
+/** Whether the records are chosen by their content or by an end time, so that many may be passed over. */
+export const isSearch = () => [...texts, 'until'].some(param);
 
 /** @type {Record<string, string>} */
 const defaults = { from: 'newest', keyFormat: 'auto', valueFormat: 'auto', ignoreCase: 'false', committed: 'false' };
@@ -41,11 +42,16 @@ export function Filters({ partitions, search }) {
       if (input instanceof HTMLInputElement) input.value = param(name);
     }
   }, texts.map(param));
+  useLayoutEffect(() => {
+    const input = form.current?.elements.namedItem('until');
+    if (input instanceof HTMLInputElement) input.value = input.defaultValue;
+  }, [param('until')]);
 
   /** Applies all that the form shows, with a change. @param {import('../lib/router.js').Params} change */
   function apply(change) {
     const values = valuesOf(/** @type {HTMLFormElement} */ (form.current));
-    setParams({ ...values, at: values.at ? positionOf(from, values) : param('at'), ...change });
+    const until = values.until && new Date(values.until).getTime();
+    setParams({ ...values, at: values.at ? positionOf(from, values) : param('at'), until, ...change });
   }
   /** @param {Event} event */
   function submit(event) {
@@ -72,6 +78,7 @@ export function Filters({ partitions, search }) {
       ${chooser('Partition', 'partition', [['', 'All'], ...Array.from({ length: partitions }, (_, n) => [`${n}`, `${n}`])])}
       ${select('Start from', from, Object.entries(starts), seek)}
       ${(from === 'offset' || from === 'time') && positionField(from, param('at'))}
+      ${timeField('End before', 'until', param('until'))}
       ${field('Key contains', { name: 'key' })}
       ${field('Value contains', { name: 'value' })}
       ${field('Header contains', { name: 'header', placeholder: 'name=value' })}

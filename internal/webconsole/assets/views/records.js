@@ -92,7 +92,7 @@ function Results({ topic, path, live, knownGaps }) {
       <span role=${live ? undefined : 'status'}>${summary(found, live)}</span>
       <div class="actions">
         ${pausable && button(running ? 'Stop' : 'Continue', () => setRunning(!running))}
-        ${live ? button('Newest', () => setParams({ from: '' })) : button('Follow', () => setParams({ from: 'end', at: '' }))}
+        ${live ? button('Newest', () => setParams({ from: '' })) : button('Follow', () => setParams({ from: 'end', at: '', until: '' }))}
         ${!live && records.length > 0 && exported.control}
       </div>
     </div>

@@ -1,0 +1,121 @@
+package records
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/pflag"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/serde"
+)
+
+// recordFields are the words of --show.
+var recordFields = []string{"topic", "partition", "offset", "time", "headers", "key", "value"}
+
+// A printer is the receiver of `quire consume`.
+type printer struct {
+	fields []string
+	asJSON bool
+
+	decoder *decoder
+	escape  bool // escape control characters in values, for a terminal
+	out     *bufio.Writer
+	encoder *json.Encoder
+}
+
+func (p *printer) define(flags *pflag.FlagSet) {
+	flags.StringSliceVar(&p.fields, "show", []string{"value"}, "print these `FIELDS` with tabs between: "+strings.Join(recordFields, ","))
+	flags.BoolVar(&p.asJSON, "json", false, "print one JSON object for each record")
+	command.Offer(flags, "show", recordFields...)
+}
+
+// check returns a usage error.
+func (p *printer) check(flags *pflag.FlagSet) error {
+	for _, field := range p.fields {
+		if !slices.Contains(recordFields, field) {
+			return command.Usagef("--show has no field %q%s", field, command.DidYouMean(recordFields, field))
+		}
+	}
+	if p.asJSON && flags.Changed("show") {
+		return command.Usagef("give either --json or --show")
+	}
+	return nil
+}
+
+func (p *printer) open(stdout io.Writer, d *decoder) {
+	p.decoder, p.escape, p.out = d, command.IsTerminal(stdout), bufio.NewWriterSize(stdout, 64<<10)
+	p.encoder = json.NewEncoder(p.out)
+	if p.escape {
+		p.encoder = json.NewEncoder(command.TerminalJSON{Writer: p.out})
+	}
+	p.encoder.SetEscapeHTML(false)
+}
+
+func (p *printer) take(ctx context.Context, r *kgo.Record, decoded *serde.Decoded) error {
+	key, value := p.decoder.show(ctx, r, decoded)
+	if err := ctx.Err(); err != nil { // a signal may have interrupted the wait for a schema
+		return err
+	}
+	if !p.asJSON {
+		p.writeFields(r, key, value)
+		return nil
+	}
+	j := toJSON(r)
+	j.DecodedKey, j.DecodedValue = key, value
+	return p.encoder.Encode(j)
+}
+
+func (p *printer) flush(context.Context) error { return p.out.Flush() }
+
+// writeFields prints the fields of a record, with the JSON of its key and value unless that is nil. flush reports a failed write.
+func (p *printer) writeFields(r *kgo.Record, key, value []byte) {
+	for i, field := range p.fields {
+		if i > 0 {
+			p.out.WriteByte('\t')
+		}
+		switch field {
+		case "topic":
+			p.out.WriteString(r.Topic)
+		case "partition":
+			p.out.WriteString(strconv.Itoa(int(r.Partition)))
+		case "offset":
+			p.out.WriteString(strconv.FormatInt(r.Offset, 10))
+		case "time":
+			p.out.WriteString(r.Timestamp.UTC().Format("2006-01-02T15:04:05.000Z"))
+		case "headers":
+			var pairs []string
+			for _, h := range r.Headers {
+				pairs = append(pairs, h.Key+"="+string(h.Value))
+			}
+			p.out.WriteString(command.Printable(strings.Join(pairs, ",")))
+		case "key":
+			p.writeBytes(key, r.Key)
+		case "value":
+			p.writeBytes(value, r.Value)
+		}
+	}
+	p.out.WriteByte('\n')
+}
+
+func (p *printer) writeBytes(decoded, b []byte) {
+	if decoded != nil {
+		b = decoded
+	}
+	switch {
+	case b == nil:
+		p.out.WriteString("null")
+	case len(p.fields) > 1: // a record stays on its line, and a field in its column
+		p.out.WriteString(command.Printable(string(b)))
+	case p.escape:
+		p.out.WriteString(command.PrintableExcept(string(b), "\n\t"))
+	default:
+		p.out.Write(b)
+	}
+}
