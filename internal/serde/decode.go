@@ -66,7 +66,7 @@ type Decoded struct {
 // Unavailable reports whether the registry did not answer or was not asked, so that the same bytes may decode later.
 func (d Decoded) Unavailable() bool { return IsUnavailable(d.Err) }
 
-// IsUnavailable is Decoded.Unavailable for an error.
+// IsUnavailable reports whether an error means that a registry did not answer or was not asked, so that the call may succeed later.
 func IsUnavailable(err error) bool {
 	return errors.Is(err, errUnavailable) || errors.Is(err, errManyUnknown)
 }

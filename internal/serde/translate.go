@@ -13,9 +13,6 @@ import (
 	"github.com/quire-log/quire/internal/serde/schema"
 )
 
-// IsUnavailable reports whether an error means that a registry did not answer, so that the same call may succeed later.
-func IsUnavailable(err error) bool { return errors.Is(err, errUnavailable) }
-
 // A Translator gives keys and values the ids that their schemas have in another registry. It registers the schemas that are missing
 // there, with their references. It serves one Target, and is not safe for concurrent use.
 type Translator struct {
