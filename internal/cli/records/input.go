@@ -9,7 +9,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -36,13 +35,14 @@ type input struct {
 	key                      []byte
 	asJSON, whole, tombstone bool
 	asCSV                    bool
-	csvSeparator             rune // 0: that of the header
-	dryRun                   bool // the sink checks the records and writes none
+	csvSeparator             rune                              // 0: that of the header
+	dryRun                   bool                              // the sink checks the records and writes none
+	writeJSON                func(text []byte, line int) error // takes the lines of --json in place of the sink
 	encoder                  encoder
 	fields                   fieldMapper
 
-	stdout, stderr              io.Writer
-	warnedOfCR, warnedOfSeconds bool
+	stdout, stderr io.Writer
+	warnedOfCR     bool
 }
 
 func (in *input) define(flags *pflag.FlagSet) {
@@ -62,7 +62,7 @@ func (in *input) define(flags *pflag.FlagSet) {
 func (in *input) check(flags *pflag.FlagSet) error {
 	in.separator = strings.ReplaceAll(in.separator, `\t`, "\t")
 	for _, exclusive := range [][]string{
-		{"key", "key-separator", "json"}, {"key-separator", "json", "whole", "tombstone"}, {"json", "subject"}, {"json", "key-subject"},
+		{"key", "key-separator", "json"}, {"key-separator", "json", "whole", "tombstone"},
 		{"key-field", "key", "key-separator", "json"}, {"key-field", "whole", "tombstone"},
 		{"csv", "key-separator", "json", "whole", "tombstone"},
 	} {
@@ -146,11 +146,16 @@ func (in *input) read(stdin io.Reader, limit int, to sink) error {
 		if in.skips(lines.Bytes()) {
 			continue
 		}
+		if in.asJSON {
+			if err := in.writeJSON(lines.Bytes(), line); err != nil {
+				return err
+			}
+			continue
+		}
 		r, err := in.record(bytes.Clone(lines.Bytes()))
 		if err != nil {
 			return fmt.Errorf("line %d: %w", line, err)
 		}
-		in.warnOfSeconds(r, line)
 		if err := in.send(to, r, line); err != nil {
 			return err
 		}
@@ -214,19 +219,8 @@ func (in *input) warnOfCR(input []byte) {
 	}
 }
 
-// warnOfSeconds warns once about a timestamp that is in 1970 as milliseconds, and from 2001 to 2286 as seconds.
-func (in *input) warnOfSeconds(r *kgo.Record, line int) {
-	if ms := r.Timestamp.UnixMilli(); !in.warnedOfSeconds && ms >= 1e9 && ms < 1e10 {
-		in.warnedOfSeconds = true
-		fmt.Fprintf(in.stderr, "Warning: line %d: timestamps are in milliseconds, so %d is %s, and retention may delete the record soon.\n",
-			line, ms, r.Timestamp.UTC().Format(time.DateOnly))
-	}
-}
-
 func (in *input) record(line []byte) (*kgo.Record, error) {
 	switch {
-	case in.asJSON:
-		return fromJSON(line)
 	case in.tombstone:
 		return &kgo.Record{Key: line}, nil
 	case in.fields.keyField != "":

@@ -2,31 +2,35 @@ package records
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
 	"unicode/utf8"
 
+	"github.com/tidwall/gjson"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/quire-log/quire/internal/serde"
 )
 
 // A jsonRecord is what `quire consume --json` writes and `quire produce --json` reads. Bytes that are not UTF-8 go into
 // the field that ends in Base64, and null is null.
 type jsonRecord struct {
-	Topic       string       `json:"topic"`
-	Partition   int32        `json:"partition"`
-	Offset      int64        `json:"offset"`
-	Timestamp   *int64       `json:"timestamp"` // in ms since 1970
-	Key         *string      `json:"key"`
-	KeyBase64   []byte       `json:"keyBase64,omitempty"`
-	Value       *string      `json:"value"`
-	ValueBase64 []byte       `json:"valueBase64,omitempty"`
-	Headers     []jsonHeader `json:"headers"`
-	// These are ignored when a record is read.
+	Topic        string          `json:"topic"`
+	Partition    int32           `json:"partition"`
+	Offset       int64           `json:"offset"`
+	Timestamp    *int64          `json:"timestamp"` // in ms since 1970
+	Key          *string         `json:"key"`
+	KeyBase64    []byte          `json:"keyBase64,omitempty"`
+	Value        *string         `json:"value"`
+	ValueBase64  []byte          `json:"valueBase64,omitempty"`
+	Headers      []jsonHeader    `json:"headers"`
 	Transaction  string          `json:"transaction,omitempty"` // only in an export of the web console
 	DecodedKey   json.RawMessage `json:"decodedKey,omitempty"`
 	DecodedValue json.RawMessage `json:"decodedValue,omitempty"`
+	Error        string          `json:"error,omitempty"` // only in a file of rejects
 }
 
 type jsonHeader struct {
@@ -63,39 +67,89 @@ func toJSON(r *kgo.Record) jsonRecord {
 // MarshalJSON returns a record as `quire produce --json` reads it.
 func MarshalJSON(r *kgo.Record) ([]byte, error) { return json.Marshal(toJSON(r)) }
 
-// fromJSON reads a record. Its topic and offset are ignored. Its partition is the one that it came from, or -1.
-func fromJSON(line []byte) (*kgo.Record, error) {
+// An exportedRecord is a line of JSON. Its Partition is the one that it came from, or -1.
+type exportedRecord struct {
+	*kgo.Record
+	key, value exportedField
+}
+
+// An exportedField has what a line says about a key or value besides its bytes.
+type exportedField struct {
+	decoded  []byte // nil if the line has none
+	hasBytes bool   // null counts
+}
+
+func fromJSON(line []byte) (exportedRecord, error) {
 	j := jsonRecord{Partition: -1}
-	var fields map[string]json.RawMessage
 	d := json.NewDecoder(bytes.NewReader(line))
 	d.DisallowUnknownFields()
-	err := json.Unmarshal(line, &fields)
-	if err == nil {
-		err = d.Decode(&j)
-	}
+	err := d.Decode(&j)
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		err = fmt.Errorf("unexpected %s in %q", wrong.Value, wrong.Field)
 	}
+	has := func(text *string, binary []byte, name string) bool {
+		return text != nil || binary != nil || gjson.GetBytes(line, name).Exists()
+	}
+	e := exportedRecord{
+		key:   exportedField{j.DecodedKey, has(j.Key, j.KeyBase64, "key")},
+		value: exportedField{j.DecodedValue, has(j.Value, j.ValueBase64, "value")},
+	}
 	switch {
 	case err != nil:
+	case len(bytes.TrimSpace(line[d.InputOffset():])) > 0:
+		err = errors.New("more follows the object")
 	case !utf8.Valid(line):
 		err = errors.New("it is not UTF-8")
-	case fields["value"] == nil && j.ValueBase64 == nil: // by mistake, this would delete the key
+	case !e.value.hasBytes && e.value.decoded == nil: // by mistake, this would delete the key
 		err = errors.New(`"value" is missing`)
 	}
-	if err != nil {
-		return nil, fmt.Errorf(`not a record like {"key":"k","value":"v"}: %w; without --json, the line itself is the value`, err)
-	}
-	if j.Transaction == "aborted" || j.Transaction == "open" {
-		return nil, fmt.Errorf(`the record is of an %s transaction, and would now be committed: export with "Committed records only", `+
+	switch {
+	case err != nil:
+		return e, fmt.Errorf(`not a record like {"key":"k","value":"v"}: %w; without --json, the line itself is the value`, err)
+	case j.Transaction == "aborted" || j.Transaction == "open":
+		return e, fmt.Errorf(`the record is of an %s transaction, and would now be committed: export with "Committed records only", `+
 			`or remove its "transaction" field`, j.Transaction)
 	}
-	r := &kgo.Record{Key: bytesOf(j.Key, j.KeyBase64), Value: bytesOf(j.Value, j.ValueBase64), Partition: j.Partition}
+	e.Record = &kgo.Record{
+		Topic: j.Topic, Partition: j.Partition, Offset: j.Offset, Key: bytesOf(j.Key, j.KeyBase64), Value: bytesOf(j.Value, j.ValueBase64),
+	}
 	if j.Timestamp != nil && *j.Timestamp >= 0 {
-		r.Timestamp = time.UnixMilli(*j.Timestamp)
+		e.Timestamp = time.UnixMilli(*j.Timestamp)
 	}
 	for _, h := range j.Headers {
-		r.Headers = append(r.Headers, kgo.RecordHeader{Key: h.Key, Value: bytesOf(h.Value, h.ValueBase64)})
+		e.Headers = append(e.Headers, kgo.RecordHeader{Key: h.Key, Value: bytesOf(h.Value, h.ValueBase64)})
 	}
-	return r, nil
+	return e, nil
+}
+
+// An unusableLine is the cause of a refusal whose record has the whole line as its value, so that the rejects keep the line's edits.
+type unusableLine struct{ error }
+
+// reconcile makes the record's key or value what the line shows.
+func (e exportedRecord) reconcile(ctx context.Context, x *serde.Reconciler, isKey bool) (err error) {
+	f, exported, decodedName, subjectFlag := serde.FieldOf(e.Record, isKey), e.value, "decodedValue", "--subject"
+	if isKey {
+		exported, decodedName, subjectFlag = e.key, "decodedKey", "--key-subject"
+	}
+	switch {
+	case exported.decoded == nil:
+		f, err = x.FromBytes(ctx, f)
+	case !exported.hasBytes:
+		f, err = x.FromDecoded(ctx, f, exported.decoded)
+	default:
+		f, err = x.FromBoth(ctx, f, exported.decoded)
+	}
+	switch {
+	case err == nil:
+		f.PutInto(e.Record)
+		return nil
+	case errors.Is(err, serde.ErrDiffers):
+		return fmt.Errorf(`"%s" and "%s" differ. To write "%[2]s", remove "%[1]s" and "%[1]sBase64"; otherwise remove "%[2]s"`,
+			f.Name(), decodedName)
+	case errors.Is(err, serde.ErrUnverifiable):
+		return fmt.Errorf(`the %s: %w; add --schema-registry, or remove "%s" to write the bytes`, f.Name(), err, decodedName)
+	case errors.Is(err, serde.ErrForeignID):
+		return fmt.Errorf("the %s: %w; name its subject with %s, or use quire copy, which registers it", f.Name(), err, subjectFlag)
+	}
+	return fmt.Errorf("the %s: %w", f.Name(), err)
 }

@@ -25,9 +25,9 @@ func FuzzJSONRecord(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		r, err := fromJSON(b)
 		if err != nil {
-			r = &kgo.Record{Key: b, Value: b}
+			r.Record = &kgo.Record{Key: b, Value: b}
 		}
-		line, err := json.Marshal(toJSON(r))
+		line, err := json.Marshal(toJSON(r.Record))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -2,6 +2,7 @@ package records
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -24,26 +25,54 @@ type plainWarning struct {
 }
 
 // findSubjects warns of nothing if the registry does not answer.
-func findSubjects(ctx context.Context, a *client.Admin, registryURL, topic string) (w plainWarning) {
+func findSubjects(ctx context.Context, target *targetRegistry, topic string) plainWarning {
 	ctx, cancel := context.WithTimeout(ctx, subjectPatience)
 	defer cancel()
-	registry, err := connect.OpenRegistry(a.Properties, registryURL)
+	registry, err := target.find(ctx)
 	if err != nil {
-		return w
-	}
-	defer registry.Close()
-	if registry == nil {
-		if !builtin.MayHaveSchemas(ctx, a) { // a broker without the registry may log its requests as errors
-			return w
-		}
-		builtIn := builtin.NewRegistry(a)
-		defer builtIn.Close()
-		if builtIn.Find(ctx) != nil {
-			return w
-		}
-		registry = builtIn.Registry
+		return plainWarning{}
 	}
 	return plainWarning{topic, registry.HasSubject(ctx, topic+"-key"), registry.HasSubject(ctx, topic+"-value")}
+}
+
+// A targetRegistry is the schema registry of the cluster that records go to.
+type targetRegistry struct {
+	admin *client.Admin
+	url   string
+
+	found    bool
+	registry *serde.Registry
+	builtIn  *builtin.Registry
+}
+
+// find returns nil if the cluster has none. After a failure, it looks again.
+func (t *targetRegistry) find(ctx context.Context) (_ *serde.Registry, err error) {
+	if t.found {
+		return t.registry, nil
+	}
+	if t.registry, err = connect.OpenRegistry(t.admin.Properties, t.url); err != nil {
+		return nil, err
+	}
+	if t.registry == nil && builtin.MayHaveSchemas(ctx, t.admin) { // a broker without the registry may log its requests as errors
+		if t.builtIn == nil {
+			t.builtIn = builtin.NewRegistry(t.admin)
+		}
+		if err := t.builtIn.Find(ctx); err == nil {
+			t.registry = t.builtIn.Registry
+		} else if !errors.Is(err, builtin.ErrNoRegistry) {
+			return nil, err
+		}
+	}
+	t.found = ctx.Err() == nil
+	return t.registry, ctx.Err()
+}
+
+func (t *targetRegistry) close() {
+	if t.builtIn != nil {
+		t.builtIn.Close()
+	} else {
+		t.registry.Close()
+	}
 }
 
 func (w *plainWarning) check(stderr io.Writer, r *kgo.Record, line int) {
@@ -51,11 +80,11 @@ func (w *plainWarning) check(stderr io.Writer, r *kgo.Record, line int) {
 		fmt.Fprintf(stderr, "Warning: line %d: the %s has no schema id, so consumers that expect the subject %s-%[2]s fail on it. "+
 			"To encode JSON by that schema, add %[4]s %[3]s-%[2]s.\n", line, field, w.topic, flag)
 	}
-	if w.keys && r.Key != nil && !fieldOf(r, true).NeedsRegistry(serde.Schema) {
+	if w.keys && r.Key != nil && !serde.FieldOf(r, true).NeedsRegistry(serde.Schema) {
 		w.keys = false
 		warn("key", "--key-subject")
 	}
-	if w.values && r.Value != nil && !fieldOf(r, false).NeedsRegistry(serde.Schema) {
+	if w.values && r.Value != nil && !serde.FieldOf(r, false).NeedsRegistry(serde.Schema) {
 		w.values = false
 		warn("value", "--subject")
 	}
