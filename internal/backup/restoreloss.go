@@ -19,6 +19,7 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/transfer"
+	"github.com/quire-log/quire/internal/writer"
 )
 
 // LossOptions say where RestoreLoss finds the records.
@@ -28,8 +29,8 @@ type LossOptions struct {
 	DryRun bool
 	// Uncertain decides on the transactions whose outcome no marker proves.
 	Uncertain lostrecords.Choice
-	// Show, unless it is nil, gets each batch of a dry run.
-	Show func(record.Batch) error
+	// Show, unless it is nil, gets each record of a dry run.
+	Show func(*record.Record)
 
 	tail *transfer.Tail // see TailRestorer
 }
@@ -54,15 +55,16 @@ type LossResult struct {
 	Counts lostrecords.Counts
 	// AwaitsMarker means that a transaction with an uncertain outcome may still be open.
 	AwaitsMarker bool
-	// TooLarge counts the records that are written only with a max.message.bytes of BytesNeeded. Counts lacks them.
-	TooLarge    int64
-	BytesNeeded int
+	// Refused counts the records that the topic does not take as it is configured. Counts lacks them. Refusal says what to change.
+	Refused int64
+	Refusal error
 	// Warnings are sentences on why records may still be missing.
 	Warnings []string
 	// Unavailable means that the cluster has failed for longer than its Patience.
 	Unavailable bool
 
-	written int64 // records, by all attempts
+	written     int64 // records, by all attempts
+	bytesNeeded int   // the max.message.bytes that all records fit
 }
 
 func (r *lossRestore) warn(format string, args ...any) {
@@ -94,7 +96,7 @@ func RestoreLoss(ctx context.Context, c *Cluster, inv *Inventory, loss metadata.
 		}
 		return r.write(ctx, selection, copies)
 	})
-	result.Counts[lostrecords.Restored] -= result.TooLarge
+	result.Counts[lostrecords.Restored] -= result.Refused
 	return result, err
 }
 
@@ -240,50 +242,71 @@ func (r *lossRestore) checkTombstones() error {
 	return nil
 }
 
-func (r *lossRestore) write(ctx context.Context, selection *lostrecords.Selection, copies []lostCopy) error {
-	limit, err := strconv.Atoi(r.live.topic.effective["max.message.bytes"])
-	if err != nil {
-		return fmt.Errorf("max.message.bytes of %s: %w", r.loss.Topic, err)
+// write leaves the repetition of a failed write to RestoreLoss, which first reads what the partition has then.
+func (r *lossRestore) write(ctx context.Context, selection *lostrecords.Selection, copies []lostCopy) (err error) {
+	r.result.Refused, r.result.Refusal, r.result.bytesNeeded = 0, nil, 0
+	o := writer.Options{KeepPartitions: true, Once: true, DryRun: r.o.DryRun, Reject: r.reject, Patience: r.cluster.Patience}
+	if r.o.tail != nil { // retention has the same claim on these records in both clusters
+		o.Timestamps = writer.KeepTimestamps
 	}
-	out := selection.Output(limit, func(b record.Batch) error { return r.produce(ctx, b) })
+	defer func() {
+		if client.MayPass(err) || errors.Is(err, writer.ErrStalled) {
+			err = client.Transient(err)
+		}
+		err = transfer.RequestError(err, "writing to %s", r.live)
+	}()
+	w, err := writer.Open(ctx, r.cluster.AdminAt(r.live.leader), r.loss.Topic, o)
+	if err != nil {
+		return err
+	}
+	if w.TopicID() != r.live.topic.id {
+		return client.Transientf("the topic %s has changed", r.loss.Topic)
+	}
+	if !r.o.DryRun {
+		defer func() { r.result.written += w.Result().Written }()
+	}
+	producer, sequence := selection.Producer()
+	w.WriteAs(producer, r.live.number, sequence)
 	take := func(b record.Batch) error {
 		if b == nil {
 			return nil
 		}
-		return selection.Take(b, out)
+		w.Codec = b.Codec()
+		return selection.Take(b, func(lost *record.Record) error {
+			if r.o.Show != nil {
+				r.o.Show(lost)
+			}
+			again := writer.FromStored(lost)
+			again.Partition = r.live.number
+			return w.Write(ctx, again, again.Offset)
+		})
 	}
 	for _, c := range copies {
 		if err := r.readCopy(ctx, c, take); err != nil {
 			return err
 		}
 	}
-	err = out.Flush()
-	r.result.TooLarge, r.result.BytesNeeded = out.TooLarge, out.BytesNeeded
-	return err
+	return w.Flush(ctx)
 }
 
-func (r *lossRestore) produce(ctx context.Context, b record.Batch) error {
-	if r.o.DryRun && r.o.Show != nil {
-		return r.o.Show(b)
-	}
-	if r.o.DryRun {
+func (r *lossRestore) reject(refusal *writer.Refusal) error {
+	result, topic := r.result, r.loss.Topic
+	result.Refused++
+	advice := "; turn its schema validation off"
+	switch size, tooLarge := errors.AsType[*writer.SizeError](refusal.Cause); {
+	case tooLarge:
+		result.bytesNeeded = max(result.bytesNeeded, size.Bytes)
+		result.Refusal = fmt.Errorf("a record with the header %s is above the size limit; run quire topic config %s max.message.bytes=%d",
+			lostrecords.Header, topic, result.bytesNeeded)
 		return nil
+	case errors.Is(refusal.Cause, writer.ErrExpired):
+		advice = "; raise its retention.ms"
+	case client.Is(refusal.Cause, kerr.InvalidTimestamp):
+		advice = "; raise message.timestamp.before.max.ms above the records' age"
+	case !r.validatesSchemas():
+		advice = ""
 	}
-	answer, err := r.cluster.Produce(ctx, r.live.log(), b)
-	if err != nil {
-		return err
-	}
-	if answer.ErrorCode == kerr.InvalidTimestamp.Code {
-		return fmt.Errorf("%s refuses the records' timestamps: raise its message.timestamp.before.max.ms above their age", r.loss.Topic)
-	}
-	if answer.ErrorCode == kerr.InvalidRecord.Code && r.validatesSchemas() {
-		return fmt.Errorf("%s refuses a record: turn its schema validation off, and run the command again: %s", r.loss.Topic,
-			*cmp.Or(answer.ErrorMessage, new(kerr.InvalidRecord.Description)))
-	}
-	if err := transfer.ResponseError(answer.ErrorCode, answer.ErrorMessage, "writing to %s", r.live); err != nil {
-		return err
-	}
-	r.result.written += int64(b.Count())
+	result.Refusal = cmp.Or(result.Refusal, fmt.Errorf("%s refuses a record: %w%s", topic, refusal.Cause, advice))
 	return nil
 }
 

@@ -56,10 +56,8 @@ func (r *TailRestorer) Restore(ctx context.Context, t transfer.Tail) (LossResult
 
 // CoversTail reports whether a TailRestorer has left out only records that are obsolete. It fails if another run can write more.
 func (r LossResult) CoversTail(t transfer.Tail) (bool, error) {
-	if r.TooLarge > 0 {
-		return false, fmt.Errorf("%d records are above the size limit with the header %s: "+
-			"run quire topic config %s max.message.bytes=%d in the new main cluster",
-			r.TooLarge, lostrecords.Header, t.Log.Topic, r.BytesNeeded)
+	if r.Refused > 0 {
+		return false, fmt.Errorf("the new main cluster has not taken %d records of %s: %w", r.Refused, t.Log.Topic, r.Refusal)
 	}
 	if n := r.Counts[lostrecords.Unfinished]; n > 0 {
 		return false, client.Transientf("an open transaction in the new main cluster may replace %d records", n)

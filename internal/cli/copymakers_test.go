@@ -96,7 +96,7 @@ func newScene(t *testing.T) *scene {
 func (s *scene) fill(at time.Time, configs ...string) {
 	s.root.run(strings.Join(append([]string{"topic create t -p 1"}, configs...), " -c "), 0, "")
 	for _, key := range []string{"ann", "bob"} {
-		s.root.pipe(fmt.Sprintf(`{"key":%q,"value":"v","timestamp":%d}`, key, at.UnixMilli()), "produce t --json", 0, "")
+		s.root.pipe(fmt.Sprintf(`{"key":%q,"value":"v","timestamp":%d}`, key, at.UnixMilli()), "produce t --json --timestamps keep", 0, "")
 	}
 }
 

@@ -69,7 +69,7 @@ func TestEmptyResultsAndLikelyMistakesAreExplained(t *testing.T) {
 	u.run("group reset --group g --topic t --to-datetime 2999-01-01", 0, "t-0 has no record at that time or later")
 	u.atTerminal("", "consume t --from 2020-01-31 --until 2019-01-01", 0, "--from is after --until")
 	u.atTerminal("", "consume t --key nobody", 0, "0 records, of 3 that were read")
-	u.pipe(`{"value":"v","timestamp":1767225600}`, "produce t --json", 0, "timestamps are in milliseconds, so 1767225600 is 1970-01-21")
+	u.pipe(`{"value":"v","timestamp":1767225600}`, "produce t --json", 1, "timestamps are in milliseconds, so 1767225600 is 1970-01-21")
 	u.run("topic create t2 6 3", command.ExitUsage, "write --partitions 6 --replication-factor 3")
 }
 

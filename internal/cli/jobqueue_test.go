@@ -5,10 +5,14 @@ import (
 	"io"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/quire-log/quire/internal/cli"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/testing/clitest"
+	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/quiretest"
 )
 
@@ -71,7 +75,7 @@ func TestRedrive(t *testing.T) {
 		"1 record from dlq.jobs back to jobs...gone for 1 dead letter: jobs-0 at offset 0...again: audit...add --yes")
 
 	u.run("topic config jobs max.message.bytes=20", 0, "")
-	u.run("group redrive w --copies --yes", 1, "Sent 0 records back before that. No dead letter is lost")
+	u.run("group redrive w --copies --yes", 1, "Sent 0 records back...did not send 2 dead letters...too large...--skip")
 	u.run("topic config jobs --reset max.message.bytes", 0, "")
 	u.run("group redrive w --copies --yes", 0, "Sent 2 records back.")
 	u.prints("consume jobs --from 2 --show key,value,headers", "k0\tv0\ttrace=t0\nk1\tv1\ttrace=t1\n")
@@ -82,10 +86,71 @@ func TestRedrive(t *testing.T) {
 	u.run("topic create jobs", 0, "")
 	u.pipe("another job", "produce jobs", 0, "")
 	u.run("group redrive w --dry-run --json", 0, `"records": {},..."gone": 1`)
+	u.run("group redrive w --yes", 0, "A later run can still send 1 dead letter")
+	u.run("group redrive w --yes --skip", 0, "gone for 1 dead letter")
+	u.run("group redrive w --yes", 0, "no dead letters")
+}
+
+// giveUp writes the dead letters of some offsets of jobs-0, as a broker does without copies.
+func (u user) giveUp(offsets ...int) {
+	const letter = `{"value":null,"headers":[{"key":"__dlq.errors.offset","value":"%d"}]}`
+	const origin = " -H __dlq.errors.topic=jobs -H __dlq.errors.partition=0 -H __dlq.errors.group=w"
+	for _, offset := range offsets {
+		u.pipe(fmt.Sprintf(letter, offset), "produce dlq --json"+origin, 0, "")
+	}
+}
+
+const redriveAll = "group redrive w --dead-letter-topic dlq --yes"
+
+func TestRedriveChangesNothingThatHappenedLater(t *testing.T) {
+	u, address := newUser(t, quiretest.WithTopic("jobs", 1, "cleanup.policy=compact"), quiretest.WithTopic("dlq", 1))
+	till := must.Get(kgo.NewClient(kgo.SeedBrokers(address), kgo.TransactionalID("till"), kgo.DefaultProduceTopic("jobs")))
+	defer till.Close()
+	begin := func(records ...*kgo.Record) {
+		must.Succeed(t, till.BeginTransaction(), till.ProduceSync(t.Context(), records...).FirstErr())
+	}
+	end := func(how kgo.TransactionEndTry, last string) {
+		must.Succeed(t, till.EndTransaction(t.Context(), how))
+		u.pipe(last+":-", "produce jobs -K :", 0, "")
+		must.Eventually(t, "the transaction has ended", func() bool { return strings.Contains(u.run("consume jobs --show key", 0, ""), last) })
+	}
+	u.pipe("deleted:1\nkept:1\nopen:1\n", "produce jobs -K :", 0, "")
+	u.run("produce jobs --tombstone --key deleted", 0, "")
+	begin(kgo.KeyStringRecord("kept", "aborted"))
+	end(kgo.TryAbort, "first")
+	begin(kgo.KeyStringRecord("open", "2"), kgo.KeyStringRecord("new", "1")) // at the offsets 7 and 8
+	u.giveUp(0, 1, 2, 4, 8)
+	u.run(redriveAll, 1, "Sent 1 record back...compacted topic: jobs-0 at offset 0...aborted: jobs-0 at offset 4"+
+		"...did not send 2 dead letters...open transaction: jobs-0 at offset 2, jobs-0 at offset 8")
+	end(kgo.TryCommit, "second")
+	u.run(redriveAll, 0, "Sent 1 record back.\nLeft out 1 dead letter whose key has a later record")
+	u.prints("consume jobs --from 7 --show key,value", "open\t2\nnew\t1\nkept\t1\nsecond\t-\nnew\t1\n")
+	u.run(redriveAll, 0, "no dead letters")
+}
+
+func TestRedriveSendsAJobThatIsDueLater(t *testing.T) {
+	u, _ := newUser(t, quiretest.WithTopic("jobs", 1, "message.timestamp.after.max.ms=172800000"), quiretest.WithTopic("dlq", 1))
+	u.pipe(fmt.Sprintf(`{"timestamp":%d,"value":"remind"}`, time.Now().Add(24*time.Hour).UnixMilli()), "produce jobs --json", 0, "")
+	u.giveUp(0, 0)
+	u.run("topic config jobs message.timestamp.after.max.ms=1h", 0, "")
+	u.run(redriveAll, 0, "gone for 1 dead letter...Sent 0 records")
+	u.run("topic config jobs message.timestamp.after.max.ms=2d", 0, "")
+	u.run(redriveAll, 0, "Sent 1 record")
+}
+
+func TestRedriveHoldsWhatMayBeCompactedIfItCannotTell(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.root.run("topic create jobs dlq", 0, "")
+	s.root.run("kafka-acls --add --deny-principal User:eve --operation DescribeConfigs --topic jobs", 0, "")
+	s.root.pipe("a:1\na:2\n", "produce jobs -K :", 0, "")
+	s.root.giveUp(0, 1)
+	s.eve.run(redriveAll, 1, "Sent 1 record back...DescribeConfigs: jobs-0 at offset 0")
+	s.root.run(redriveAll, 0, "Sent 1 record back")
 }
 
 func TestClientList(t *testing.T) {
-	u, _ := newUser(t, quiretest.WithTopic("t", 1))
+	u, address := newUser(t, quiretest.WithTopic("t", 1))
 	as := func(id string) string {
 		return " --command-config " + clitest.File(t, "client.properties", "client.id="+id)
 	}
@@ -101,7 +166,11 @@ func TestClientList(t *testing.T) {
 	u.pipe(fmt.Sprintf("%11000d", 1), "produce t"+as("slow"), 0, "")
 	u.run("client list --sort throttle --limit 1 --json", 0, `"clientId": "slow"`)
 	u.run("topic config t max.message.bytes=2000", 0, "")
-	u.pipe(fmt.Sprintf("%3000d", 1), "produce t"+as("refused\nmax.request.size=9000"), 1, "too large")
+	refused := must.Get(kgo.NewClient(kgo.SeedBrokers(address), kgo.ClientID("refused"), kgo.ProducerBatchCompression(kgo.NoCompression())))
+	defer refused.Close()
+	if refused.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: make([]byte, 3000)}).FirstErr() == nil {
+		t.Error("a record that is too large was written")
+	}
 	u.run("client list --search too_large", 0, "LAST-ERROR\nrefused ...MESSAGE_TOO_LARGE (Produce, ")
 	u.run("client list --sort size", command.ExitUsage, "expected one of")
 }

@@ -15,7 +15,7 @@ const validatesValues = "confluent.value.schema.validation=true"
 func TestProducePrintsTheBrokersReason(t *testing.T) {
 	u, _ := newUser(t, withRegistry, quiretest.WithTopic("users", 1, "cleanup.policy=compact", validatesValues))
 	u.pipe(orderV1, "schema register users-value -", 0, "")
-	u.pipe(`{"total":1}`, "produce users --subject users-value", 1, "cannot accept message without key...needs --key")
+	u.pipe(`{"total":1}`, "produce users --subject users-value", 1, "it has no key...needs --key")
 	u.pipe("text", "produce users --key k -z gzip", 1, "was refused: The value has no schema id...--subject")
 }
 
@@ -31,7 +31,7 @@ func TestProduceSuggestsASubjectOnlyWhereOneIsMissing(t *testing.T) {
 	u.pipe(orderV1, "schema register t-value -", 0, "")
 	u.pipe(`{"total":1}`, "produce t --subject t-value --key k", 1, "The key has no schema id...--key-subject")
 	u.pipe("\x00\x00\x00\x00\x01", "produce t --whole", 1, "field total, a number is cut short or too large\n")
-	u.pipe(`{"value":"text"}`, "produce t --json", 1, "a serializer that uses the schema registry\n")
+	u.pipe(`{"value":"text"}`, "produce t --json", 1, "a serializer that uses the schema registry; name the topic's subjects")
 }
 
 func TestProduceCompresses(t *testing.T) {

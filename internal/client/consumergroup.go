@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -167,8 +168,9 @@ func classicGroup(r kmsg.DescribeGroupsResponseGroup) (*ConsumerGroup, error) {
 // A CommittedOffset is a group's position in a partition.
 type CommittedOffset struct {
 	TopicPartition
-	Offset int64
-	Epoch  int32 // -1: not known
+	Offset   int64
+	Epoch    int32 // -1: not known
+	Metadata string
 }
 
 // CommittedOffsets is CommittedOffsetsOfGroups for one group.
@@ -207,7 +209,8 @@ func committedOffsets(g kmsg.OffsetFetchResponseGroup) (all []CommittedOffset, _
 				return nil, err
 			}
 			if p.Offset >= 0 {
-				all = append(all, CommittedOffset{TopicPartition{Topic: t.Topic, Partition: p.Partition}, p.Offset, p.LeaderEpoch})
+				partition := TopicPartition{Topic: t.Topic, Partition: p.Partition}
+				all = append(all, CommittedOffset{partition, p.Offset, p.LeaderEpoch, *cmp.Or(p.Metadata, new(""))})
 			}
 		}
 	}
@@ -217,6 +220,15 @@ func committedOffsets(g kmsg.OffsetFetchResponseGroup) (all []CommittedOffset, _
 
 // CommitGroupOffsets writes offsets for a group without members. Newer brokers want topics by id.
 func (a *Admin) CommitGroupOffsets(ctx context.Context, id string, rows []PartitionOffset) error {
+	var offsets []CommittedOffset
+	for _, r := range rows {
+		offsets = append(offsets, CommittedOffset{TopicPartition: r.TopicPartition, Offset: r.Offset})
+	}
+	return a.CommitWithMetadata(ctx, id, offsets)
+}
+
+// CommitWithMetadata is CommitGroupOffsets for offsets with metadata. It commits no leader epochs.
+func (a *Admin) CommitWithMetadata(ctx context.Context, id string, rows []CommittedOffset) error {
 	var partitions []TopicPartition
 	for _, r := range rows {
 		partitions = append(partitions, r.TopicPartition)
@@ -246,7 +258,7 @@ func (a *Admin) CommitGroupOffsets(ctx context.Context, id string, rows []Partit
 			req.Topics = append(req.Topics, t)
 		}
 		p := kmsg.NewOffsetCommitRequestTopicPartition()
-		p.Partition, p.Offset, p.LeaderEpoch, p.Metadata = r.Partition, r.Offset, -1, new(string)
+		p.Partition, p.Offset, p.LeaderEpoch, p.Metadata = r.Partition, r.Offset, -1, &r.Metadata
 		req.Topics[i].Partitions = append(req.Topics[i].Partitions, p)
 	}
 	resp, err := Call[*kmsg.OffsetCommitResponse](ctx, a, "alterConsumerGroupOffsets", req)

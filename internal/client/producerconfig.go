@@ -170,9 +170,3 @@ func (p *ProducerConfig) NewClient(more ...kgo.Opt) (*kgo.Client, error) {
 	}
 	return cl, nil
 }
-
-// DialWith replaces the dialer. Passing kgo.Dialer to NewClient instead would turn compression off.
-func (p *ProducerConfig) DialWith(dial DialFunc) {
-	p.connect = dial
-	p.ConnectionOptions = append(p.ConnectionOptions, kgo.Dialer(dial))
-}

@@ -2,7 +2,6 @@ package transfer
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -94,20 +93,18 @@ type Tail struct {
 	OpenedMs  int64    // when it was opened to producers
 }
 
-// Produce appends a batch as a client does, and returns the leader's answer, whose error code the caller checks.
-func (c *Cluster) Produce(ctx context.Context, l Log, b record.Batch) (answer kmsg.ProduceResponseTopicPartition, _ error) {
-	const timeoutMs = 20_000
-	req := &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: timeoutMs, Topics: []kmsg.ProduceRequestTopic{{
-		Topic: l.Topic, TopicID: l.TopicID, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: l.Partition, Records: b}},
-	}}}
-	resp, err := client.Ask[*kmsg.ProduceResponse](ctx, c.Direct, l.Leader, req)
-	if err != nil {
-		return answer, err
-	}
-	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return answer, fmt.Errorf("%s has not answered for %s", l.Leader, l)
-	}
-	return resp.Topics[0].Partitions[0], ObeyThrottle(ctx, time.Duration(resp.ThrottleMillis)*time.Millisecond)
+// AdminAt returns a client.CoordinatorAdmin that sends each request once to one broker, whichever it is meant for.
+func (c *Cluster) AdminAt(address string) *client.Admin {
+	return client.CoordinatorAdmin(func(ctx context.Context, name string, req kmsg.Request) (kmsg.Response, error) {
+		if routed, ok := req.(*client.BrokerRequest); ok {
+			req = routed.Request
+		}
+		resp, err := c.At(address)(ctx, name, req)
+		if produced, ok := resp.(*kmsg.ProduceResponse); ok {
+			err = ObeyThrottle(ctx, time.Duration(produced.ThrottleMillis)*time.Millisecond)
+		}
+		return resp, err
+	})
 }
 
 // ShowsGap reports whether offsets are missing inside a batch, or between the expected offset and the batch.

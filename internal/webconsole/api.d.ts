@@ -130,8 +130,10 @@ declare namespace Api {
   /** records and copies count dead letters by the original topic. ends has an offset for each partition of the dead-letter topic. */
   interface Redrive {
     records: Record<string, number>; gone: number; firstGone: string[]; copies: Record<string, number>; sent: number;
-    ends: Record<string, number>; unfinished?: boolean;
+    leftOut: LeftOut[]; held: number; ends: Record<string, number>; unfinished?: boolean;
   }
+  interface LeftOut { reason: string; count: number; first: string[]; cause: string; held: boolean }
+  interface Placement { murmur2: number; crc32: number; partitions: number[]; partitioner: string; note?: string }
   interface RedrivePlan extends Gaps, Redrive { otherGroups: string[] }
   interface OffsetChange { topic: string; partition: number; current: number; offset: number }
 }

@@ -10,7 +10,7 @@
 //	I6  a record that the topic's retention would delete at once is refused, unless Options.Timestamps says otherwise
 //	I7  with Options.Schemas, a schema id means in the target what it meant in the source
 //	I8  with Options.Job, records and progress are committed together, and Open fences the earlier runs of the job
-//	I9  memory is two copies of a round, and an index of at most indexKeysMax keys. Every wait ends after Options.Patience
+//	I9  memory is two copies of a round, and an index of Options.SearchKeysMax keys. Every wait ends after Options.Patience
 //
 // A Writer has no goroutine of its own, and is not safe for concurrent use. Write copies a record into the present round, and sends
 // that when it is full. So a caller whose input can pause calls Flush from time to time. Each partition has one batch in flight.

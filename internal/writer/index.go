@@ -16,9 +16,9 @@ var errIndexFull = errors.New("the index is full")
 
 // An index says which partitions have a key. Several goroutines may fill it.
 type index struct {
-	partitions int
-	seed       maphash.Seed
-	sampled    atomic.Int32 // partitions
+	partitions, keysMax int
+	seed                maphash.Seed
+	sampled             atomic.Int32 // partitions
 
 	mu       lock.Mutex
 	places   map[uint64][]place // by the hash of a key, the newest first
@@ -32,14 +32,14 @@ type place struct {
 	timestamp int64 // of the key's newest record there
 }
 
-func newIndex(partitions int) *index {
-	return &index{partitions: partitions, seed: maphash.MakeSeed(), places: map[uint64][]place{}}
+func newIndex(partitions, keysMax int) *index {
+	return &index{partitions: partitions, keysMax: keysMax, seed: maphash.MakeSeed(), places: map[uint64][]place{}}
 }
 
 func (x *index) add(r logs.Record, partition int32) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if x.bytes += len(r.Key) + len(r.Value); x.bytes > indexBytesMax || x.fit.Keys >= indexKeysMax {
+	if x.bytes += len(r.Key) + len(r.Value); x.bytes>>10 > x.keysMax || x.fit.Keys >= x.keysMax {
 		return errIndexFull
 	}
 	if r.Key == nil {

@@ -28,10 +28,6 @@ const (
 	samplePartitions = 16
 	sampleTimeout    = 5 * time.Second
 	readsAtOnce      = 8
-
-	// The search of a whole topic ends at these limits.
-	indexKeysMax  = 1 << 20
-	indexBytesMax = 1 << 30
 )
 
 // A placer chooses the partitions of records. It reads the topic when the first key needs that. keeps I5
@@ -41,6 +37,7 @@ type placer struct {
 	named    *partitioner.Partitioner
 	notice   func(string)
 	patience time.Duration
+	keysMax  int
 
 	index    *index // nil until the sample is taken
 	fitting  []*partitioner.Partitioner
@@ -169,7 +166,7 @@ func (p *placer) adopt(x *index) {
 
 // sample reads a few records of the topic. It fails only if ctx ends.
 func (p *placer) sample(ctx context.Context) error {
-	x := newIndex(p.topic.partitions)
+	x := newIndex(p.topic.partitions, defaultSearchKeys)
 	x.complete = len(p.topic.led) == p.topic.partitions
 	limited, cancel := context.WithTimeout(ctx, sampleTimeout)
 	defer cancel()
@@ -231,7 +228,7 @@ func (p *placer) search(caller context.Context) error {
 	defer deadline.Suspend(caller)()
 	ctx, stop := deadline.Start(caller, p.patience, ErrStalled)
 	defer stop()
-	x := newIndex(p.topic.partitions)
+	x := newIndex(p.topic.partitions, p.keysMax)
 	reads, ctx := errgroup.WithContext(ctx)
 	reads.SetLimit(readsAtOnce)
 	for partition := range int32(p.topic.partitions) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -60,22 +61,25 @@ type sender struct {
 }
 
 // requestID gets the producer id by which a leader recognises a repeated batch. keeps I1
-func (s *sender) requestID(ctx context.Context) error {
-	req := kmsg.NewPtrInitProducerIDRequest()
-	req.TransactionalID, req.TransactionTimeoutMillis = s.transactionalID, int32(client.TransactionTimeout.Milliseconds())
-	err := repeat(ctx, func() error {
-		resp, err := client.Call[*kmsg.InitProducerIDResponse](ctx, s.logs.Admin, "initProducerId", req)
-		if err == nil {
-			if err = client.BrokerError(resp.ErrorCode, nil); err == nil {
-				s.producer = producer{resp.ProducerID, resp.ProducerEpoch}
-			}
-		}
-		return err
-	})
-	if s.transactionalID != nil {
+func (s *sender) requestID(ctx context.Context) (err error) {
+	if s.producer, err = requestID(ctx, s.logs.Admin, s.transactionalID); s.transactionalID != nil {
 		return client.Needs(err, "Write on the transactional id "+*s.transactionalID)
 	}
 	return client.Needs(err, "Write on topic "+s.topic.name)
+}
+
+func requestID(ctx context.Context, a *client.Admin, transactionalID *string) (p producer, _ error) {
+	req := kmsg.NewPtrInitProducerIDRequest()
+	req.TransactionalID, req.TransactionTimeoutMillis = transactionalID, int32(client.TransactionTimeout.Milliseconds())
+	err := repeat(ctx, func() error {
+		resp, err := client.Call[*kmsg.InitProducerIDResponse](ctx, a, "initProducerId", req)
+		if err != nil {
+			return err
+		}
+		p = producer{resp.ProducerID, resp.ProducerEpoch}
+		return client.BrokerError(resp.ErrorCode, nil)
+	})
+	return p, err
 }
 
 // repeat makes an attempt until it succeeds, fails for good, or ctx ends.
@@ -229,9 +233,11 @@ func (s *sender) request(ctx context.Context, leader int32, queues []*queue) {
 			answers[answer.Partition] = &resp.Topics[0].Partitions[i]
 		}
 	}
+	failure, failed := errors.AsType[*net.OpError](err)
+	unsent := failed && failure.Op == "dial"
 	for _, q := range queues {
 		if q.answer = answers[q.partition]; q.answer == nil {
-			q.doubtful, q.err = true, cmp.Or(err, client.Transientf("broker %d has not answered for it", leader))
+			q.doubtful, q.err = q.doubtful || !unsent, cmp.Or(err, client.Transientf("broker %d has not answered for it", leader))
 		}
 	}
 }

@@ -87,6 +87,11 @@ func (t *topic) describe(ctx context.Context, l *logs.Reader, name string) error
 	t.compacted = strings.Contains(t.configs["cleanup.policy"], "compact")
 	t.batchBytesMax = int(t.number("max.message.bytes", defaultBatchBytes))
 	t.retentionMs = t.number("retention.ms", defaultRetentionMs)
+	if t.configs["retention.hold.groups"] != "" && t.retentionMs >= 0 { // the groups have not read a new record yet
+		if held := t.number("retention.hold.max.ms", -1); held < 0 || held > t.retentionMs {
+			t.retentionMs = held
+		}
+	}
 	if !strings.Contains(t.configs["cleanup.policy"], "delete") || t.configs["message.timestamp.type"] == "LogAppendTime" {
 		t.retentionMs = -1
 	}
@@ -135,7 +140,7 @@ func (t *topic) checkAge(timestamp time.Time) error {
 // check refuses what the broker would refuse, so that no record after it is on its way by then.
 func (t *topic) check(r *kgo.Record, codec record.Codec) error {
 	if t.compacted && r.Key == nil {
-		return refusef("%w, and topic %s is compacted", ErrNoKey, t.name)
+		return refused{client.NewError(errors.Join(ErrNoKey, kerr.InvalidRecord), "%v, and topic %s is compacted", ErrNoKey, t.name)}
 	}
 	if t.configs == nil || client.RecordSizeMax(r) <= int64(t.batchBytesMax) {
 		return nil
@@ -160,7 +165,7 @@ func (e *SizeError) Error() string {
 	return fmt.Sprintf("%v: it takes %d bytes, and max.message.bytes of topic %s is %d", ErrTooLarge, e.Bytes, e.Topic, e.BytesMax)
 }
 
-func (e *SizeError) Unwrap() error { return ErrTooLarge }
+func (e *SizeError) Unwrap() []error { return []error{ErrTooLarge, kerr.MessageTooLarge} }
 
 // stored converts a record. It appends the headers to a slice that the caller may use again.
 func stored(r *kgo.Record, headers []record.Header) record.Record {

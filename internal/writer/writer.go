@@ -22,7 +22,8 @@ const (
 	roundBytes   = 8 << 20
 	roundRecords = 32 << 10
 
-	defaultPatience = 30 * time.Second
+	defaultPatience   = 30 * time.Second
+	defaultSearchKeys = 1_000_000
 )
 
 // Options say how a Writer treats its records. The zero value is safe.
@@ -40,9 +41,12 @@ type Options struct {
 	Notice func(string)
 	// Job, unless it is "", makes the Writer write in transactions. See Commit.
 	Job string
+	// SearchKeysMax bounds the search for a key in a topic that shows no partitioner, which also ends after as many KiB of records.
+	// The default is a million, for which the search takes about 100 MB of memory.
+	SearchKeysMax int
 	// Patience is how long the cluster may take without any progress. The default is 30 s.
 	Patience time.Duration
-	// Once sends each batch once and without a producer id, for a caller that has its own way to repeat a failed write.
+	// Once sends each batch once and requests no producer id, for a caller that has its own way to repeat a failed write.
 	Once bool
 	// DryRun makes the checks that need no write. It changes nothing, and counts the records that pass as written.
 	DryRun bool
@@ -90,7 +94,10 @@ func Open(ctx context.Context, a *client.Admin, name string, o Options) (*Writer
 	if err := w.topic.describe(ctx, w.logs, name); err != nil {
 		return nil, err
 	}
-	w.placer = placer{topic: &w.topic, logs: w.logs, named: o.Partitioner, notice: o.Notice, patience: o.Patience}
+	w.placer = placer{
+		topic: &w.topic, logs: w.logs, named: o.Partitioner, notice: o.Notice, patience: o.Patience,
+		keysMax: cmp.Or(o.SearchKeysMax, defaultSearchKeys),
+	}
 	w.sender = sender{topic: &w.topic, logs: w.logs, producer: noProducer, once: o.Once, goesOn: o.Reject != nil}
 	if o.Job != "" {
 		w.job = &job{name: o.Job, sender: &w.sender}
@@ -104,11 +111,34 @@ func Open(ctx context.Context, a *client.Admin, name string, o Options) (*Writer
 // Partitions counts the topic's partitions.
 func (w *Writer) Partitions() int { return w.topic.partitions }
 
+// TopicID is that of the topic that the records go to.
+func (w *Writer) TopicID() [16]byte { return w.topic.id }
+
 // Compacted reports whether the topic is known to be compacted.
 func (w *Writer) Compacted() bool { return w.topic.compacted }
 
 // BatchBytesMax is the topic's max.message.bytes, or Kafka's default if the user may not see it.
 func (w *Writer) BatchBytesMax() int { return w.topic.batchBytesMax }
+
+// SeesConfigs reports whether the user may see the topic's configs.
+func (w *Writer) SeesConfigs() bool { return w.topic.configs != nil }
+
+// Number returns one of the topic's configs.
+func (w *Writer) Number(key string, otherwise int64) int64 { return w.topic.number(key, otherwise) }
+
+// NewProducerID returns an id for WriteAs.
+func NewProducerID(ctx context.Context, a *client.Admin) (int64, error) {
+	ctx, cancel := context.WithTimeout(ctx, defaultPatience)
+	defer cancel()
+	p, err := requestID(ctx, a, nil)
+	return p.id, client.Needs(err, "Write on the topic")
+}
+
+// WriteAs continues the sequence of a producer in one partition, to which the next records must go. The leader then also recognises
+// a batch that another process has sent. Call it before the first Write, or after a Flush.
+func (w *Writer) WriteAs(producerID int64, partition, sequence int32) {
+	w.sender.producer, w.sender.sequences = producer{id: producerID}, map[int32]int32{partition: sequence}
+}
 
 // Result returns what has become of the records that were flushed.
 func (w *Writer) Result() Result { return w.result }

@@ -7,20 +7,16 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/quire-log/quire/internal/admin/manage"
 	"github.com/quire-log/quire/internal/client"
-	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/client/logs"
 	"github.com/quire-log/quire/internal/share/deadletter"
 )
 
 const (
 	// seenMax bounds the dead letters that a run remembers, to pass over those that a failover has written twice.
 	seenMax = 100_000
-	// namedMax bounds the originals that a Report names.
-	namedMax = 10
+	// fetchesPerStep lets the dead letters of several fetches share one search of a compacted topic. A run with an Until takes one.
+	fetchesPerStep = 32
 )
 
 // A Redrive sends the dead letters of a group back.
@@ -29,44 +25,35 @@ type Redrive struct {
 	Admin *client.Admin
 	Group string
 	Topic string // the dead-letter topic
+	// Only, unless it is nil, is the one dead letter to look at.
+	Only *Position
 	// Copies sends the copy in a dead letter whose original is gone.
 	Copies bool
+	// Skip passes the dead letters that are not sent, so that no later run looks at them.
+	Skip bool
 	// Until, unless it is zero, is when no further dead letters are read.
 	Until time.Time
 }
 
-// A Report counts the dead letters of a plan or a run.
-type Report struct {
-	// Records counts by topic those whose original is there.
-	Records map[string]int64 `json:"records"`
-	// Gone counts the others. Copies counts by topic those of them whose copy can be sent.
-	Gone      int64            `json:"gone"`
-	Copies    map[string]int64 `json:"copies"`
-	FirstGone []string         `json:"firstGone"` // such as "jobs-0 at offset 7"
-	// Sent counts the records that a run has written, also if it has failed.
-	Sent int64 `json:"sent"`
-	// Ends says for each partition of the dead-letter topic how far it was read. Unfinished means that Until was the reason.
-	Ends       map[int32]int64 `json:"ends"`
-	Unfinished bool            `json:"unfinished,omitempty"`
-}
-
-// Topics lists the topics that get records, if copies are sent too.
-func (r Report) Topics() []string {
-	topics := slices.AppendSeq(slices.Collect(maps.Keys(r.Records)), maps.Keys(r.Copies))
-	slices.Sort(topics)
-	return slices.Compact(topics)
+// A Position is that of a record in the dead-letter topic.
+type Position struct {
+	Partition int32
+	Offset    int64
 }
 
 // Plan reads the dead letters that have not been sent back, and their originals. It changes nothing.
 func (r Redrive) Plan(ctx context.Context) (Report, error) {
 	w := r.newWalk(false)
-	t, err := w.logs.topic(ctx, r.Topic)
+	t, err := w.logs.Topic(ctx, r.Topic)
 	if err != nil {
 		return w.report, err
 	}
 	ends := map[int32]int64{}
 	for _, p := range t.Partitions {
-		if ends[p.Partition], err = w.logs.bound(ctx, w.partition(p.Partition), client.HighWatermark); err != nil {
+		if r.Only != nil && r.Only.Partition != p.Partition {
+			continue
+		}
+		if ends[p.Partition], err = w.logs.Bound(ctx, w.partition(p.Partition), client.HighWatermark); err != nil {
 			return w.report, fmt.Errorf("finding the end of %s: %w", w.partition(p.Partition), err)
 		}
 	}
@@ -78,25 +65,27 @@ func (r Redrive) Plan(ctx context.Context) (Report, error) {
 func (r Redrive) Send(ctx context.Context, ends map[int32]int64) (Report, error) {
 	w := r.newWalk(true)
 	err := w.run(ctx, ends)
-	w.report.Sent = w.outbox.written
 	return w.report, err
 }
 
 // A walk is one pass over the dead letters.
 type walk struct {
 	Redrive
-	sends  bool
-	logs   *logs
-	outbox outbox
-	seen   map[deadletter.Origin]bool
-	report Report
+	sends      bool
+	logs       *logs.Reader
+	targets    map[string]*target
+	letters    []*letter // of the present step, in the order of their positions
+	seen       map[deadletter.Origin]bool
+	progressed bool // another walk would not do the same again
+	report     Report
 }
 
 func (r Redrive) newWalk(sends bool) *walk {
 	return &walk{
-		Redrive: r, sends: sends, seen: map[deadletter.Origin]bool{},
-		logs:   &logs{admin: r.Admin, topics: map[string]*kmsg.MetadataResponseTopic{}},
-		report: Report{Records: map[string]int64{}, Copies: map[string]int64{}, FirstGone: []string{}, Ends: map[int32]int64{}},
+		Redrive: r, sends: sends, seen: map[deadletter.Origin]bool{}, logs: &logs.Reader{Admin: r.Admin}, targets: map[string]*target{},
+		report: Report{
+			Records: map[string]int64{}, Copies: map[string]int64{}, FirstGone: []string{}, LeftOut: []*LeftOut{}, Ends: map[int32]int64{},
+		},
 	}
 }
 
@@ -105,67 +94,114 @@ func (w *walk) partition(n int32) client.TopicPartition {
 }
 
 func (w *walk) run(ctx context.Context, ends map[int32]int64) error {
-	commits, err := w.Admin.CommittedOffsets(ctx, deadletter.ProgressGroup(w.Group))
+	commits, err := w.readProgress(ctx)
 	if err != nil {
-		return client.Needs(err, "Read on group "+deadletter.ProgressGroup(w.Group))
-	}
-	progress := manage.OffsetsByPartition(commits)
-	for _, n := range slices.Sorted(maps.Keys(ends)) {
-		p := w.partition(n)
-		if err := w.runPartition(ctx, p, progress[p], ends[n]); err != nil || w.report.Unfinished {
-			return err
-		}
-	}
-	return nil
-}
-
-func (w *walk) runPartition(ctx context.Context, p client.TopicPartition, from, end int64) error {
-	if from >= end {
-		return nil
-	}
-	start, err := w.logs.bound(ctx, p, client.LogStart)
-	if err != nil {
-		return fmt.Errorf("finding the start of %s: %w", p, err)
-	}
-	from = max(from, start)
-	if err := w.commit(ctx, p, from); err != nil { // so that a run that cannot keep its progress sends nothing
 		return err
 	}
-	for from < end {
-		hasProgressed := len(w.report.Ends) > 0
-		if w.report.Unfinished = hasProgressed && !w.Until.IsZero() && time.Now().After(w.Until); w.report.Unfinished {
-			return nil
+	for _, n := range slices.Sorted(maps.Keys(ends)) {
+		wanted := stretch{0, ends[n]}
+		if w.Only != nil {
+			if wanted = (stretch{w.Only.Offset, min(w.Only.Offset+1, ends[n])}); w.Only.Partition != n {
+				continue
+			}
 		}
-		if from, err = w.step(ctx, p, from, end); err != nil {
+		p, err := parseProgress(commits[n].Offset, commits[n].Metadata)
+		if err != nil {
+			return fmt.Errorf("group %s, %s: %w", deadletter.ProgressGroup(w.Group), w.partition(n), err)
+		}
+		if err := w.runPartition(ctx, w.partition(n), p, wanted); err != nil || w.report.Unfinished {
 			return err
 		}
-		w.report.Ends[p.Partition] = from
 	}
 	return nil
 }
 
-// step handles the dead letters of one fetch, and returns the offset after them. keeps I1
-func (w *walk) step(ctx context.Context, p client.TopicPartition, from, end int64) (int64, error) {
-	var letters []letter
-	next, err := w.logs.read(ctx, p, from, end, func(r *record.Record, _ record.Codec) error {
-		if origin, ok := deadletter.OriginOf(r); ok && origin.Group == w.Group && !w.repeats(origin) {
-			letters = append(letters, letter{origin, deadletter.CopyIn(r), r.Timestamp})
-		}
+func (w *walk) runPartition(ctx context.Context, partition client.TopicPartition, p progress, wanted stretch) error {
+	if _, found := p.next(wanted); !found {
 		return nil
-	})
+	}
+	start, err := w.logs.Bound(ctx, partition, client.LogStart)
 	if err != nil {
-		return from, err
+		return fmt.Errorf("finding the start of %s: %w", partition, err)
 	}
-	if next == from {
-		return from, fmt.Errorf("%s ends at offset %d, and no longer at %d; try again", p, from, end)
+	p.pass(stretch{0, start})
+	// An interrupted step comes first, because the progress can remember only one. The rest of the walk leaves it out.
+	resumed := p.pending.stretch
+	if resumed != (stretch{}) {
+		if w.Only != nil && resumed != wanted {
+			return fmt.Errorf("another run was interrupted or is under way: first send all dead letters of group %s back", w.Group)
+		}
+		if _, err := w.step(ctx, partition, &p, stretch{max(resumed.from, start), resumed.end}); err != nil {
+			return err
+		}
 	}
-	if err := w.logs.findOriginals(ctx, letters, func(m match) error { return w.take(ctx, m) }); err != nil {
-		return from, err
+	for _, part := range []stretch{{wanted.from, min(wanted.end, resumed.from)}, {max(wanted.from, resumed.end), wanted.end}} {
+		for s, found := p.next(part); found; s, found = p.next(part) {
+			if w.report.Unfinished = w.progressed && !w.Until.IsZero() && time.Now().After(w.Until); w.report.Unfinished {
+				return nil
+			}
+			if part.from, err = w.step(ctx, partition, &p, s); err != nil {
+				return err
+			}
+		}
 	}
-	if err := w.outbox.flush(ctx, w.logs); err != nil {
-		return from, err
+	return nil
+}
+
+// step handles the dead letters at the start of a stretch, and returns the offset after them.
+func (w *walk) step(ctx context.Context, partition client.TopicPartition, p *progress, s stretch) (next int64, err error) {
+	resumes := p.pending != (attempt{})
+	if s.end, err = w.readLetters(ctx, logs.Span{TopicPartition: partition, From: s.from, End: s.end}, resumes); err != nil {
+		return s.from, err
 	}
-	return next, w.commit(ctx, p, next)
+	d := delivery{walk: w, attempt: p.pending, resumes: resumes}
+	d.begin = func() (err error) { // also shows that the run can keep its progress. keeps I8
+		if p.pending, err = newAttempt(ctx, w.Admin, s); err != nil {
+			return err
+		}
+		d.attempt = p.pending
+		return w.commit(ctx, partition, *p)
+	}
+	if err := d.deliver(ctx); err != nil {
+		return s.from, err
+	}
+	for _, l := range w.letters {
+		if l.held = l.held && !w.Skip; !l.repeats {
+			w.report.add(l)
+		}
+		w.progressed = w.progressed || !l.held
+	}
+	w.progressed = w.progressed || !w.sends || len(w.letters) == 0
+	w.report.Ends[partition.Partition] = max(w.report.Ends[partition.Partition], s.end)
+	p.settle(s, w.letters)
+	return s.end, w.commit(ctx, partition, *p)
+}
+
+// readLetters sets w.letters, and returns the offset after them. Unless whole is set, that may be before the span's end.
+func (w *walk) readLetters(ctx context.Context, s logs.Span, whole bool) (int64, error) {
+	w.letters = nil
+	fetchesMax := fetchesPerStep
+	if !w.Until.IsZero() {
+		fetchesMax = 1
+	}
+	for fetches := 0; s.From < s.End && (whole || fetches < fetchesMax); fetches++ {
+		next, err := w.logs.Read(ctx, s, func(r logs.Record) error {
+			if origin, ok := deadletter.OriginOf(r.Record); ok && origin.Group == w.Group {
+				l := &letter{Origin: origin, position: int64(r.Offset), copied: deadletter.CopyIn(r.Record), timestamp: r.Timestamp}
+				l.index, l.repeats = len(w.letters), w.repeats(origin)
+				w.letters = append(w.letters, l)
+			}
+			return nil
+		})
+		if err != nil {
+			return s.From, err
+		}
+		if next == s.From {
+			return s.From, fmt.Errorf("%s ends at offset %d, and no longer at %d; try again", s.TopicPartition, s.From, s.End)
+		}
+		s.From = next
+	}
+	return s.From, nil
 }
 
 func (w *walk) repeats(o deadletter.Origin) bool {
@@ -177,42 +213,4 @@ func (w *walk) repeats(o deadletter.Origin) bool {
 	}
 	w.seen[o] = true
 	return false
-}
-
-// take counts a dead letter, and in a run sends its record. keeps I5
-func (w *walk) take(ctx context.Context, m match) error {
-	r := m.original
-	if r != nil {
-		w.report.Records[m.Topic]++
-	} else if w.report.Gone++; w.report.Gone <= namedMax {
-		w.report.FirstGone = append(w.report.FirstGone, fmt.Sprintf("%s at offset %d", m.source(), m.Offset))
-	}
-	if r == nil && m.hasCopy() && !m.withheld {
-		w.report.Copies[m.Topic]++
-		if w.Copies {
-			r = &m.copied
-		}
-	}
-	if r == nil || !w.sends {
-		return nil
-	}
-	return w.outbox.add(ctx, w.logs, m, r)
-}
-
-func (w *walk) commit(ctx context.Context, p client.TopicPartition, offset int64) error {
-	if !w.sends {
-		return nil
-	}
-	group := deadletter.ProgressGroup(w.Group)
-	err := client.Retry{}.Do(ctx, func() error {
-		err := w.Admin.CommitGroupOffsets(ctx, group, []client.PartitionOffset{{TopicPartition: p, Offset: offset}})
-		if client.Is(err, kerr.NotCoordinator, kerr.CoordinatorNotAvailable, kerr.CoordinatorLoadInProgress) {
-			return client.Transient(err)
-		}
-		return err
-	})
-	if err != nil {
-		return fmt.Errorf("keeping the progress in group %s: %w", group, client.Needs(err, "Read on that group and on topic "+p.Topic))
-	}
-	return nil
 }

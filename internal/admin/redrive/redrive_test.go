@@ -1,14 +1,18 @@
 package redrive
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
+	"reflect"
 	"slices"
 	"strconv"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -24,15 +28,27 @@ type fakeCluster struct {
 	*rand.Rand
 	failOneIn int // 0: never
 	logs      map[string]*fakeLog
-	progress  int64
+	progress  kmsg.OffsetFetchResponseGroupTopicPartition
+	compacted bool
+	refused   map[int64]bool // jobs
+	producers int64
 }
 
 type fakeLog struct {
 	start, end int64
-	records    []record.Record
+	records    []fakeRecord
+	lastBatch  map[int64]record.Batch // by producer
 }
 
-func (l *fakeLog) append(r record.Record) {
+// A fakeRecord is alone in its batch. One that is aborted has a producer of its own.
+type fakeRecord struct {
+	record.Record
+	producer int64
+	sequence int32
+	aborted  bool
+}
+
+func (l *fakeLog) append(r fakeRecord) {
 	r.Offset = record.Offset(l.end)
 	l.records, l.end = append(l.records, r), l.end+1
 }
@@ -51,7 +67,7 @@ func (c *fakeCluster) request(_ context.Context, _ string, req kmsg.Request) (km
 		return nil, err
 	}
 	if routed, ok := req.(*client.BrokerRequest); ok {
-		if req = routed.Request; c.fails() != nil {
+		if req = routed.Request; req.Key() != kmsg.Produce.Int16() && c.fails() != nil {
 			return nil, kerr.NotLeaderForPartition
 		}
 	}
@@ -63,133 +79,217 @@ func (c *fakeCluster) answer(req kmsg.Request) kmsg.Response {
 	case *kmsg.MetadataRequest:
 		t := kmsg.MetadataResponseTopic{Topic: r.Topics[0].Topic, Partitions: make([]kmsg.MetadataResponseTopicPartition, 1)}
 		return &kmsg.MetadataResponse{Topics: []kmsg.MetadataResponseTopic{t}}
+	case *kmsg.DescribeConfigsRequest:
+		policy := map[bool]string{false: "delete", true: "compact,delete"}[c.compacted]
+		configs := []kmsg.DescribeConfigsResponseResourceConfig{{Name: "cleanup.policy", Value: &policy}}
+		return &kmsg.DescribeConfigsResponse{Resources: []kmsg.DescribeConfigsResponseResource{{Configs: configs}}}
+	case *kmsg.InitProducerIDRequest:
+		c.producers++
+		return &kmsg.InitProducerIDResponse{ProducerID: jobCount + c.producers}
 	case *kmsg.ListOffsetsRequest:
 		t, log := r.Topics[0], c.logs[r.Topics[0].Topic]
-		found := []kmsg.ListOffsetsResponseTopicPartition{{Offset: map[int64]int64{-2: log.start, -1: log.end}[t.Partitions[0].Timestamp]}}
+		found := []kmsg.ListOffsetsResponseTopicPartition{{Offset: log.start}}
+		if t.Partitions[0].Timestamp == -1 {
+			found[0].Offset = log.end
+		}
 		return &kmsg.ListOffsetsResponse{Topics: []kmsg.ListOffsetsResponseTopic{{Topic: t.Topic, Partitions: found}}}
 	case *kmsg.OffsetFetchRequest:
-		offsets := []kmsg.OffsetFetchResponseGroupTopicPartition{{Offset: c.progress}}
-		t := kmsg.OffsetFetchResponseGroupTopic{Topic: "dlq", Partitions: offsets}
+		t := kmsg.OffsetFetchResponseGroupTopic{Topic: "dlq", Partitions: []kmsg.OffsetFetchResponseGroupTopicPartition{c.progress}}
 		g := kmsg.OffsetFetchResponseGroup{Group: r.Groups[0].Group, Topics: []kmsg.OffsetFetchResponseGroupTopic{t}}
 		return &kmsg.OffsetFetchResponse{Groups: []kmsg.OffsetFetchResponseGroup{g}}
 	case *kmsg.OffsetCommitRequest:
-		c.progress = r.Topics[0].Partitions[0].Offset
+		c.progress.Offset, c.progress.Metadata = r.Topics[0].Partitions[0].Offset, r.Topics[0].Partitions[0].Metadata
 		return &kmsg.OffsetCommitResponse{}
 	case *kmsg.FetchRequest:
 		got := []kmsg.FetchResponseTopicPartition{c.fetch(c.logs[r.Topics[0].Topic], r.Topics[0].Partitions[0].FetchOffset)}
 		return &kmsg.FetchResponse{Topics: []kmsg.FetchResponseTopic{{Partitions: got}}}
 	}
-	t := req.(*kmsg.ProduceRequest).Topics[0]
+	code := c.produce(bytes.Clone(req.(*kmsg.ProduceRequest).Topics[0].Partitions[0].Records))
+	return &kmsg.ProduceResponse{Topics: []kmsg.ProduceResponseTopic{{Partitions: []kmsg.ProduceResponseTopicPartition{{ErrorCode: code}}}}}
+}
+
+func (c *fakeCluster) produce(b record.Batch) (code int16) {
 	var reader record.Reader
-	if err := reader.ResetEntry(t.Partitions[0].Records, inflatedBytesMax); err != nil {
+	if err := reader.Reset(b, 1<<20); err != nil {
 		panic(err)
 	}
+	var records []fakeRecord
 	for reader.Next() {
-		r := *reader.Record()
-		r.Headers = slices.Clone(r.Headers)
-		c.logs[t.Topic].append(r)
+		r := fakeRecord{Record: *reader.Record(), producer: b.ProducerID(), sequence: b.BaseSequence() + int32(len(records))}
+		if r.Headers = slices.Clone(r.Headers); c.refused[numberOf(r.Record)] {
+			return kerr.InvalidRecord.Code
+		}
+		records = append(records, r)
 	}
-	return &kmsg.ProduceResponse{Topics: []kmsg.ProduceResponseTopic{{Partitions: make([]kmsg.ProduceResponseTopicPartition, 1)}}}
+	jobs, expected := c.logs["jobs"], int32(0)
+	if last := jobs.lastBatch[b.ProducerID()]; last != nil {
+		expected = last.LastSequence() + 1
+	}
+	if b.BaseSequence() != expected {
+		return kerr.OutOfOrderSequenceNumber.Code
+	}
+	jobs.lastBatch[b.ProducerID()] = b
+	for _, r := range records {
+		jobs.append(r)
+	}
+	return 0
 }
 
 // fetch returns a few records, or at times none although there are some.
 func (c *fakeCluster) fetch(log *fakeLog, offset int64) kmsg.FetchResponseTopicPartition {
-	got := kmsg.FetchResponseTopicPartition{HighWatermark: log.end}
+	got := kmsg.FetchResponseTopicPartition{HighWatermark: log.end, LastStableOffset: log.end}
 	if offset < log.start || offset > log.end {
 		got.ErrorCode = kerr.OffsetOutOfRange.Code
 		return got
 	}
-	left := c.IntN(8)
+	left := c.IntN(16)
 	for _, r := range log.records {
-		if int64(r.Offset) >= offset && left > 0 {
-			b := record.NewBuilder()
-			b.BaseOffset = r.Offset
-			b.Add(r)
-			got.RecordBatches, left = must.Get(b.Batch(got.RecordBatches)), left-1
+		if int64(r.Offset) < offset || left == 0 {
+			continue
 		}
+		b := record.NewBuilder()
+		if b.BaseOffset, b.ProducerID, b.BaseSequence = r.Offset, r.producer, r.sequence; r.aborted {
+			b.Attributes = record.AttrTransactional
+			aborted := kmsg.FetchResponseTopicPartitionAbortedTransaction{ProducerID: r.producer, FirstOffset: int64(r.Offset)}
+			got.AbortedTransactions = append(got.AbortedTransactions, aborted)
+		}
+		b.Add(r.Record)
+		got.RecordBatches, left = must.Get(b.Batch(got.RecordBatches)), left-1
 	}
 	return got
 }
 
-const jobCount = 40
+const jobCount, keyCount = 40, 25
 
 func job(n int64) record.Record {
 	text := strconv.AppendInt(nil, n, 10)
-	return record.Record{Key: text, Value: text, Headers: []record.Header{{Key: "trace", Value: text}}}
+	return record.Record{Key: fmt.Append(nil, n%keyCount), Value: text, Headers: []record.Header{{Key: "trace", Value: text}}}
 }
 
-// newFakeCluster also returns the jobs of the group "g" that have a dead letter, by whether their original is there.
-func newFakeCluster(random *rand.Rand) (_ *fakeCluster, there map[int64]bool) {
-	jobs, dlq := &fakeLog{start: random.Int64N(8)}, &fakeLog{}
+func numberOf(job record.Record) int64 { return must.Get(strconv.ParseInt(string(job.Value), 10, 64)) }
+
+// newFakeCluster also returns the jobs that have a dead letter of the group "g".
+func newFakeCluster(random *rand.Rand) (_ *fakeCluster, failed map[int64]bool) {
+	jobs, dlq := &fakeLog{start: random.Int64N(8), lastBatch: map[int64]record.Batch{}}, &fakeLog{}
+	c := &fakeCluster{Rand: random, logs: map[string]*fakeLog{"jobs": jobs, "dlq": dlq}, compacted: random.IntN(2) == 0}
+	c.progress.Offset, c.refused, failed = -1, map[int64]bool{}, map[int64]bool{}
 	for n := range int64(jobCount) {
-		jobs.append(job(n))
+		jobs.append(fakeRecord{Record: job(n), producer: n, aborted: random.IntN(8) == 0})
+		c.refused[n] = random.IntN(8) == 0
 	}
-	jobs.records = slices.DeleteFunc(jobs.records, func(r record.Record) bool {
-		compacted := random.IntN(8) == 0 && r.Offset < jobCount-1
-		return int64(r.Offset) < jobs.start || compacted
+	jobs.records = slices.DeleteFunc(jobs.records, func(r fakeRecord) bool {
+		erased := random.IntN(8) == 0 && r.Offset < jobCount-1
+		return int64(r.Offset) < jobs.start || erased
 	})
-	there = map[int64]bool{}
-	for range 30 {
-		n, group := random.Int64N(jobCount), []string{"g", "g", "other"}[random.IntN(3)]
-		dlq.append(record.Record{Key: job(n).Key, Value: job(n).Value, Headers: []record.Header{
-			job(n).Headers[0],
+	for _, n := range random.Perm(jobCount)[:30] {
+		original, group := job(int64(n)), []string{"g", "g", "other"}[random.IntN(3)]
+		dlq.append(fakeRecord{producer: -1, Record: record.Record{Key: original.Key, Value: original.Value, Headers: []record.Header{
+			original.Headers[0],
 			{Key: "__dlq.errors.topic", Value: []byte("jobs")}, {Key: "__dlq.errors.partition", Value: []byte("0")},
-			{Key: "__dlq.errors.offset", Value: job(n).Key}, {Key: "__dlq.errors.group", Value: []byte(group)},
-		}})
+			{Key: "__dlq.errors.offset", Value: original.Value}, {Key: "__dlq.errors.group", Value: []byte(group)},
+		}}})
 		if group == "g" {
-			there[n] = slices.ContainsFunc(jobs.records, func(r record.Record) bool { return int64(r.Offset) == n })
+			failed[int64(n)] = true
 		}
 	}
-	return &fakeCluster{Rand: random, logs: map[string]*fakeLog{"jobs": jobs, "dlq": dlq}, progress: -1}, there
+	return c, failed
 }
 
-func TestInterruptedRunsLoseNoDeadLetter(t *testing.T) {
-	tally := seeds.NewTally(t, seeds.Bounds{"an interrupted run": seeds.AtLeast(0.3), "a gone original": seeds.AtLeast(0.5)})
-	for _, seed := range (seeds.Plan{Default: 50, CI: 500, Long: 5000}).List() {
+// isDue says whether a job has to be sent back, by the log before any run.
+func (c *fakeCluster) isDue(n int64, copies bool) bool {
+	isValid := func(n int64) bool {
+		return n < jobCount && slices.ContainsFunc(c.logs["jobs"].records, func(r fakeRecord) bool { return int64(r.Offset) == n && !r.aborted })
+	}
+	if n < c.logs["jobs"].start {
+		return copies && !c.compacted && !c.refused[n]
+	}
+	return isValid(n) && !c.refused[n] && (!c.compacted || !isValid(n+keyCount))
+}
+
+func TestEachDeadLetterThatIsDueIsSentOnce(t *testing.T) {
+	tally := seeds.NewTally(t, seeds.Bounds{
+		"an interrupted run": seeds.AtLeast(0.3), "a gone original": seeds.AtLeast(0.5), string(Aborted): seeds.AtLeast(0.5),
+		string(Superseded): seeds.AtLeast(0.2), string(Refused): seeds.AtLeast(0.5), string(SentBefore): seeds.AtLeast(0.1),
+	})
+	for _, seed := range (seeds.Plan{Default: 100, CI: 500, Long: 5000}).List() {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c, there := newFakeCluster(rand.New(rand.NewPCG(seed, 0)))
-				r := Redrive{Admin: client.CoordinatorAdmin(c.request), Group: "g", Topic: "dlq", Copies: seed%3 == 0}
-				plan := must.Get(r.Plan(t.Context()))
-				if plan.Records["jobs"]+plan.Gone != int64(len(there)) || c.progress != -1 || c.logs["jobs"].end != jobCount {
-					t.Fatalf("the plan for %d dead letters is %+v, or has changed something", len(there), plan)
+				c, failed := newFakeCluster(rand.New(rand.NewPCG(seed, 0)))
+				r := Redrive{Admin: client.CoordinatorAdmin(c.request), Group: "g", Topic: "dlq"}
+				if seed%4 < 2 {
+					r.Until = time.Now().Add(-time.Second) // small steps, as in the console
 				}
-				c.failOneIn = int(seed%2) * 60
-				interrupted := false
-				for {
-					if _, err := r.Send(t.Context(), plan.Ends); !errors.Is(err, errInterrupted) {
-						must.Succeed(t, err)
-						break
-					}
-					interrupted = true
+				plan := must.Get(Redrive{Admin: r.Admin, Group: "g", Topic: "dlq"}.Plan(t.Context()))
+				counted := plan.Records["jobs"] + plan.Gone
+				for _, left := range plan.LeftOut {
+					counted += left.Count
 				}
-				checkSent(t, c.logs["jobs"], there, r.Copies, interrupted)
+				if counted != int64(len(failed)) || c.progress.Offset != -1 || c.logs["jobs"].end != jobCount {
+					t.Fatalf("the plan for %d dead letters is %+v, or has changed something", len(failed), plan)
+				}
+				c.failOneIn = int(seed%2) * 100
+				seen := map[string]bool{"a gone original": plan.Gone > 0}
+				sendAll(t, r, plan, seen)
+				checkSent(t, c, failed, false)
+				clear(c.refused)
+				r.Copies = true
+				sendAll(t, r, plan, seen)
+				checkSent(t, c, failed, true)
+				r.Skip, r.Until = true, time.Time{}
+				sendAll(t, r, plan, seen)
+				checkSent(t, c, failed, true)
 				c.failOneIn = 0
-				if again := must.Get(r.Plan(t.Context())); len(again.Records) > 0 || again.Gone > 0 {
-					t.Errorf("after the run, the plan is %+v", again)
+				if again := must.Get(r.Plan(t.Context())); !again.IsEmpty() || *c.progress.Metadata != "" {
+					t.Errorf("after the runs, the plan is %+v", again)
 				}
-				tally.Add(map[string]bool{"an interrupted run": interrupted, "a gone original": plan.Gone > 0})
+				tally.Add(seen)
 			})
 		})
 	}
 }
 
-func checkSent(t *testing.T, jobs *fakeLog, there map[int64]bool, copies, interrupted bool) {
+func sendAll(t *testing.T, r Redrive, plan Report, seen map[string]bool) {
+	for {
+		report, err := r.Send(t.Context(), plan.Ends)
+		for _, left := range report.LeftOut {
+			seen[string(left.Reason)] = true
+		}
+		if errors.Is(err, errInterrupted) {
+			seen["an interrupted run"] = true
+		} else if must.Succeed(t, err); !report.Unfinished {
+			return
+		}
+	}
+}
+
+func checkSent(t *testing.T, c *fakeCluster, failed map[int64]bool, copies bool) {
+	t.Helper()
 	sent := map[int64]int{}
-	for _, r := range jobs.records {
+	for _, r := range c.logs["jobs"].records {
 		if r.Offset < jobCount {
 			continue
 		}
-		n := must.Get(strconv.ParseInt(string(r.Value), 10, 64))
-		want := job(n)
-		_, hasLetter := there[n]
-		if sent[n]++; !hasLetter || string(r.Key) != string(want.Key) || fmt.Sprint(r.Headers) != fmt.Sprint(want.Headers) {
+		n := numberOf(r.Record)
+		if sent[n]++; !failed[n] || string(r.Key) != string(job(n).Key) || fmt.Sprint(r.Headers) != fmt.Sprint(job(n).Headers) {
 			t.Errorf("job %d was sent as %+v", n, r)
 		}
 	}
-	for n, hasOriginal := range there {
-		if wanted := hasOriginal || (copies && n < jobs.start); wanted != (sent[n] > 0) || (sent[n] > 1 && !interrupted) {
-			t.Errorf("job %d was sent %d times; that its original is there is %v", n, sent[n], hasOriginal)
+	for n := range failed {
+		if due := c.isDue(n, copies); due != (sent[n] == 1) || sent[n] > 1 {
+			t.Errorf("job %d was sent %d times; that it is due is %v", n, sent[n], due)
 		}
 	}
+}
+
+func FuzzProgress(f *testing.F) {
+	f.Add(progress{open: []stretch{{3, 5}, {9, 10}, {20, math.MaxInt64}}, pending: attempt{stretch{20, 30}, 7, 1}}.format())
+	f.Fuzz(func(t *testing.T, offset int64, metadata string) {
+		p, err := parseProgress(offset, metadata)
+		if err != nil {
+			return
+		}
+		if again, err := parseProgress(p.format()); err != nil || !reflect.DeepEqual(again, p) {
+			t.Errorf("%+v became %+v: %v", p, again, err)
+		}
+	})
 }

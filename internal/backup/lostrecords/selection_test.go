@@ -57,21 +57,22 @@ func restore(t *testing.T, o Options, wholeTail bool, lost []record.Batch, live 
 		must.Succeed(t, s.AddLive(b))
 	}
 	counts := s.Decide()
-	out := s.Output(100, func(b record.Batch) error {
-		b.SetBaseOffset(record.Offset(len(*live)))
-		b.SetLeaderEpoch(2)
-		*live = append(*live, b)
-		return new(Selection).eachRecord(b, func(r *record.Record) error {
-			values += string(r.Value)
-			return nil
-		})
-	})
+	out := record.NewBuilder()
+	out.ProducerID, out.BaseSequence = s.Producer()
+	out.ProducerEpoch, out.LeaderEpoch = 0, 2
+	write := func(r *record.Record) error {
+		out.BaseOffset, values = record.Offset(len(*live)), values+string(r.Value)
+		out.Add(*r)
+		*live = append(*live, must.Get(out.Batch(nil)))
+		out.BaseSequence++
+		return nil
+	}
 	for _, b := range append(lost, lost...) {
 		if b != nil {
-			must.Succeed(t, s.Take(b, out))
+			must.Succeed(t, s.Take(b, write))
 		}
 	}
-	if must.Succeed(t, out.Flush()); counts[Restored] != int64(len(values)) {
+	if counts[Restored] != int64(len(values)) {
 		t.Errorf("%q is counted as %v", values, counts)
 	}
 	return values

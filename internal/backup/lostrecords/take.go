@@ -17,12 +17,8 @@ func restorerOf(lossID string) int64 {
 }
 func isRestorer(producer int64) bool { return producer>>32 == firstRestorer>>32 }
 
-// batchBytesMax bounds a batch of several records, before compression.
-const batchBytesMax = 512 << 10
-
-// Take adds the chosen records of a copy's batch to out.
-func (s *Selection) Take(b record.Batch, out *Output) error {
-	const recordOverhead, headerOverhead = 32, 10
+// Take visits the chosen records of a copy's batch, each with its Header. A record is valid only during its visit.
+func (s *Selection) Take(b record.Batch, visit func(*record.Record) error) error {
 	return s.eachRecord(b, func(r *record.Record) error {
 		l := s.lost[origin(b, r)]
 		if l == nil || l.disposition != Restored || l.wasTaken || b.IsControl() {
@@ -32,56 +28,9 @@ func (s *Selection) Take(b record.Batch, out *Output) error {
 		restored := *r
 		header := record.Header{Key: Header, Value: fmt.Appendf(nil, "%d:%d", l.at.epoch, l.at.offset)}
 		restored.Headers = append(slices.Clip(r.Headers), header)
-		size := recordOverhead + len(r.Key) + len(r.Value)
-		for _, h := range restored.Headers {
-			size += headerOverhead + len(h.Key) + len(h.Value)
-		}
-		if out.builder.Size()+size > min(out.bytesMax/2, batchBytesMax) {
-			if err := out.Flush(); err != nil {
-				return err
-			}
-		}
-		if out.builder.Len() == 0 {
-			out.builder.Codec = b.Codec()
-		}
-		out.builder.Add(restored)
-		return nil
+		return visit(&restored)
 	})
 }
 
-// An Output makes the batches of the restored records.
-type Output struct {
-	// TooLarge counts the records that were left out for their size, and BytesNeeded is the limit that all of them fit.
-	TooLarge    int64
-	BytesNeeded int
-
-	builder  *record.Builder
-	bytesMax int
-	write    func(record.Batch) error
-}
-
-// Output continues the sequence of an earlier restore. bytesMax is the topic's limit for a batch.
-func (s *Selection) Output(bytesMax int, write func(record.Batch) error) *Output {
-	b := record.NewBuilder()
-	b.ProducerID, b.ProducerEpoch, b.BaseSequence = s.producer, 0, s.nextSequence
-	return &Output{builder: b, bytesMax: bytesMax, write: write}
-}
-
-// Flush writes the records that were taken since the last write.
-func (o *Output) Flush() error {
-	records := o.builder.Len()
-	if records == 0 {
-		return nil
-	}
-	batch, err := o.builder.Batch(nil)
-	if err != nil {
-		return err
-	}
-	if len(batch) > o.bytesMax {
-		o.TooLarge += int64(records)
-		o.BytesNeeded = max(o.BytesNeeded, len(batch))
-		return nil
-	}
-	o.builder.BaseSequence += int32(records)
-	return o.write(batch)
-}
+// Producer returns the producer id of the restored records, and the sequence that continues an earlier restore.
+func (s *Selection) Producer() (id int64, sequence int32) { return s.producer, s.nextSequence }

@@ -62,7 +62,7 @@ func RestoreLoss(env command.Env) *cobra.Command {
 			return command.Usagef("--uncertain must be infer, restore or skip")
 		}
 		if *printRecords {
-			o.Show = c.printRecords
+			o.Show = c.printRecord
 		}
 		if cmd.Flags().Changed("from") {
 			var err error
@@ -78,16 +78,8 @@ func RestoreLoss(env command.Env) *cobra.Command {
 	return cmd
 }
 
-func (c *clusterCommand) printRecords(b record.Batch) error {
-	var reader record.Reader
-	if err := reader.Reset(b, record.DefaultDecompressMax); err != nil {
-		return err
-	}
-	for reader.Next() {
-		r := reader.Record()
-		c.say("%s key=%s value=%s", time.UnixMilli(r.Timestamp).UTC().Format(time.RFC3339Nano), quoteOrNull(r.Key), quoteOrNull(r.Value))
-	}
-	return reader.Err()
+func (c *clusterCommand) printRecord(r *record.Record) {
+	c.say("%s key=%s value=%s", time.UnixMilli(r.Timestamp).UTC().Format(time.RFC3339Nano), quoteOrNull(r.Key), quoteOrNull(r.Value))
 }
 
 func quoteOrNull(field []byte) string {
@@ -176,7 +168,7 @@ func (c *lossRestorer) restoreAll(ctx context.Context, losses []metadata.Inciden
 	}
 	slices.Sort(topics)
 	for _, topic := range builtin.WarnOfTopics(ctx, c.env, c.admin, slices.Compact(topics)...) {
-		fmt.Fprintf(c.env.Stderr, "Warning: Topic %s validates schemas, so its restore stops at a record that it refuses.\n", topic)
+		fmt.Fprintf(c.env.Stderr, "Warning: Topic %s validates schemas, so its restore leaves out a record that it refuses.\n", topic)
 	}
 	failed := 0
 	for rest := losses; len(rest) > 0; {
@@ -242,7 +234,7 @@ func (c *lossRestorer) report(loss metadata.Incident, r restored, err error) err
 	for _, warning := range result.Warnings {
 		c.say("%s", command.Printable(warning))
 	}
-	foundNothing := result.Counts == lostrecords.Counts{} && result.TooLarge == 0
+	foundNothing := result.Counts == lostrecords.Counts{} && result.Refused == 0
 	switch {
 	case errors.Is(err, backup.ErrNoCopy):
 		return fmt.Errorf("%w: if a replica is down, start it and wait until it is in sync; otherwise name a backup with --from URL",
@@ -260,10 +252,8 @@ func (c *lossRestorer) report(loss metadata.Incident, r restored, err error) err
 
 // whyIncomplete returns an error if records may still be missing.
 func whyIncomplete(loss metadata.Incident, result backup.LossResult) error {
-	if result.TooLarge > 0 {
-		return fmt.Errorf("left out %s above the size limit, which includes the header %s: "+
-			"run quire topic config %s max.message.bytes=%d, and then this command again",
-			command.Count(result.TooLarge, "record"), lostrecords.Header, loss.Topic, result.BytesNeeded)
+	if result.Refused > 0 {
+		return fmt.Errorf("left out %s: %w, and then run this command again", command.Count(result.Refused, "record"), result.Refusal)
 	}
 	if n := result.Counts[lostrecords.Unfinished]; n > 0 {
 		return fmt.Errorf("left out %s because of a transaction that is still open: run this command again once it has ended",

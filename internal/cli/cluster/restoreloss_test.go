@@ -10,11 +10,12 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/testing/must"
+	"github.com/quire-log/quire/internal/writer"
 )
 
 func TestRestoreLossFailsWhileRecordsMayBeMissing(t *testing.T) {
 	for _, result := range []backup.LossResult{
-		{TooLarge: 1},
+		{Refused: 1, Refusal: writer.ErrTooLarge},
 		{Warnings: []string{"Broker 3 is not in sync, and may have more."}},
 		{Counts: lostrecords.Counts{lostrecords.Undecided: 1}},
 		{Counts: lostrecords.Counts{lostrecords.Unfinished: 1}},

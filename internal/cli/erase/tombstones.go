@@ -1,6 +1,7 @@
 package erase
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/quire-log/quire/internal/erase"
 	"github.com/quire-log/quire/internal/erase/erasedkeys"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/writer"
 )
 
 // A tombstone is for a partition that has its key.
@@ -45,32 +47,36 @@ func (e *eraseCommand) checkTombstones(ctx context.Context, r *erasedkeys.Reques
 }
 
 func (e *eraseCommand) writeTombstones(ctx context.Context, tombstones []tombstone) error {
-	config, err := e.admin.Properties.ProducerConfig(client.Unobserved, "quire-erase")
-	if err != nil {
-		return err
-	}
-	producer, err := config.NewClient(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.Dialer(e.admin.Dial))
-	if err != nil {
-		return err
-	}
-	defer producer.Close()
-	ctx, cancel := context.WithTimeout(ctx, e.admin.APITimeout)
-	defer cancel()
-	defer context.AfterFunc(ctx, producer.Close)() // franz-go waits for a batch in flight, whatever its context says
-	var records []*kgo.Record
-	for _, t := range tombstones {
-		r := &kgo.Record{Topic: e.topic, Partition: t.partition, Key: t.Key}
-		if t.KeySchema != nil {
-			r.Headers = []kgo.RecordHeader{{Key: record.KeySchemaHeader, Value: t.KeySchema}}
-		}
-		records = append(records, r)
-	}
-	if err := producer.ProduceSync(ctx, records...).FirstErr(); err != nil {
-		return fmt.Errorf("not all tombstones were written, and a second run finds no key: "+
-			"write them with quire produce --tombstone: %w",
-			client.Needs(err, "Write on topic "+e.topic))
+	if err := e.sendTombstones(ctx, tombstones); err != nil {
+		return fmt.Errorf("not all tombstones were written, and a second run finds no key: write them with quire produce --tombstone: %w", err)
 	}
 	fmt.Fprintf(e.out, "Wrote %s. A tombstone holds its key until delete.retention.ms has passed, and the report does not count it.\n",
 		command.Count(int64(len(tombstones)), "tombstone"))
 	return nil
+}
+
+// sendTombstones goes on after a refusal, because the other keys are erased too.
+func (e *eraseCommand) sendTombstones(ctx context.Context, tombstones []tombstone) error {
+	var refusal error
+	reject := func(r *writer.Refusal) error {
+		refusal = cmp.Or(refusal, r.Cause)
+		return nil
+	}
+	w, err := writer.Open(ctx, e.admin, e.topic, writer.Options{KeepPartitions: true, Reject: reject, Patience: e.admin.APITimeout})
+	if err != nil {
+		return err
+	}
+	for i, t := range tombstones {
+		r := &kgo.Record{Partition: t.partition, Key: t.Key}
+		if t.KeySchema != nil {
+			r.Headers = []kgo.RecordHeader{{Key: record.KeySchemaHeader, Value: t.KeySchema}}
+		}
+		if err := w.Write(ctx, r, int64(i)); err != nil {
+			return err
+		}
+	}
+	if err := w.Flush(ctx); err != nil {
+		return err
+	}
+	return refusal
 }

@@ -21,10 +21,12 @@ import (
 )
 
 const groupRedriveAbout = `Sends the dead letters of a share group back to their topic, with the original key, value and headers.
-It first says how many there are, which other groups will get the records again, and which originals are gone. Then it asks.
-The dead letters stay in their topic. The consumer group GROUP.redrive remembers which have been sent, so the next run
-continues there. An interrupted run loses no record, but the next may send some twice.
-It needs DescribeConfigs on the group, Read on GROUP.redrive and on both topics, and Write on the original topic.`
+It first says how many there are, which it leaves out, and which other groups will get the records again. Then it asks.
+It never sends a record whose transaction was aborted, or whose key has a later record in a compacted topic.
+The dead letters stay in their topic. The consumer group GROUP.redrive remembers which have been sent, so no run sends one twice.
+One that cannot be sent now blocks no other, and stays available for a later run, unless you add --skip.
+It needs DescribeConfigs on the group, Read on GROUP.redrive and on both topics, and Write and DescribeConfigs on the original topic.
+Exit code: 0 success, 1 failed or a record that is still there could not be sent, 2 usage error.`
 
 const groupRedriveExample = `  quire group redrive workers --dry-run
   quire group redrive workers --yes`
@@ -40,7 +42,7 @@ type redriveReport struct {
 
 func groupRedrive(env command.Env) *cobra.Command {
 	c := &cobra.Command{
-		Use:               "redrive GROUP [--copies] [--dry-run] [--yes]",
+		Use:               "redrive GROUP [--copies] [--skip] [--dry-run] [--yes]",
 		Short:             "send a share group's dead letters back to their topic",
 		Long:              groupRedriveAbout,
 		Example:           groupRedriveExample,
@@ -49,6 +51,7 @@ func groupRedrive(env command.Env) *cobra.Command {
 	}
 	conn, yes, dryRun, asJSON := connect.FlagsWithStepTimeout(c), command.YesFlag(c), command.DryRunFlag(c), command.JSONFlag(c)
 	copies := c.Flags().Bool("copies", false, "if an original has expired, send the copy in its dead letter")
+	skip := c.Flags().Bool("skip", false, "give up the dead letters that this run does not send")
 	topic := c.Flags().String("dead-letter-topic", "", "read this `TOPIC` instead of the one in the group's configs")
 	c.RunE = func(_ *cobra.Command, words []string) error {
 		out := env.Stdout
@@ -56,11 +59,11 @@ func groupRedrive(env command.Env) *cobra.Command {
 			out = env.Stderr
 		}
 		return conn.Run(func(ctx context.Context, a *client.Admin) error {
-			r := redrive.Redrive{Admin: a, Group: words[0], Topic: *topic, Copies: *copies}
+			r := redrive.Redrive{Admin: a, Group: words[0], Topic: *topic, Copies: *copies, Skip: *skip}
 			report, err := planRedrive(ctx, &r, out)
 			switch {
 			case err != nil:
-			case len(report.Records) == 0 && report.Gone == 0:
+			case report.IsEmpty():
 			case *dryRun:
 				fmt.Fprintln(out, "Nothing was changed.")
 			default:
@@ -69,7 +72,10 @@ func groupRedrive(env command.Env) *cobra.Command {
 				}
 			}
 			if err == nil && *asJSON {
-				return command.WriteJSON(env.Stdout, report)
+				err = command.WriteJSON(env.Stdout, report)
+			}
+			if err == nil && report.Applied {
+				return report.unsent()
 			}
 			return err
 		})
@@ -93,7 +99,7 @@ func planRedrive(ctx context.Context, r *redrive.Redrive, out io.Writer) (_ *red
 	}
 	report := &redriveReport{Group: r.Group, DeadLetterTopic: r.Topic, Report: plan, OtherGroups: []string{}}
 	say := func(format string, args ...any) { fmt.Fprintln(out, command.Printable(fmt.Sprintf(format, args...))) }
-	if len(plan.Records) == 0 && plan.Gone == 0 {
+	if plan.IsEmpty() {
 		say("Group %s has no dead letters in %s that have not been sent back.", r.Group, r.Topic)
 		return report, nil
 	}
@@ -102,6 +108,12 @@ func planRedrive(ctx context.Context, r *redrive.Redrive, out io.Writer) (_ *red
 	}
 	for _, line := range goneLines(plan, r.Copies) {
 		say("%s", line)
+	}
+	for _, left := range plan.LeftOut {
+		say("This leaves out %s.", left)
+	}
+	if plan.Held > 0 {
+		say("A later run can still send %s.", command.Count(plan.Held, "dead letter"))
 	}
 	unknown := report.findOtherGroups(ctx, r.Admin)
 	if len(report.OtherGroups) > 0 {
@@ -119,10 +131,7 @@ func goneLines(plan redrive.Report, sendsCopies bool) (lines []string) {
 	if plan.Gone == 0 {
 		return nil
 	}
-	named := strings.Join(plan.FirstGone, ", ")
-	if more := plan.Gone - int64(len(plan.FirstGone)); more > 0 {
-		named += fmt.Sprintf(" and %d more", more)
-	}
+	named := redrive.Names(plan.FirstGone, plan.Gone)
 	lines = append(lines, fmt.Sprintf("The original is gone for %s: %s.", command.Count(plan.Gone, "dead letter"), named))
 	for _, topic := range slices.Sorted(maps.Keys(plan.Copies)) {
 		format := "With --copies, it would send the copies in %d of them to %s."
@@ -131,7 +140,7 @@ func goneLines(plan redrive.Report, sendsCopies bool) (lines []string) {
 		}
 		lines = append(lines, fmt.Sprintf(format, plan.Copies[topic], topic))
 	}
-	return append(lines, "Later runs pass over these dead letters.")
+	return lines
 }
 
 func deadLetterTopic(ctx context.Context, a *client.Admin, group string) (string, error) {
@@ -187,6 +196,26 @@ func (r *redriveReport) send(ctx context.Context, run redrive.Redrive, out io.Wr
 	if done.Gone > r.Gone {
 		fmt.Fprintf(out, "Since the plan, the original has gone for %s.\n", command.Count(done.Gone-r.Gone, "more dead letter"))
 	}
+	for _, left := range done.LeftOut {
+		if !left.Held {
+			fmt.Fprintln(out, command.Printable(fmt.Sprintf("Left out %s.", left)))
+		}
+	}
 	r.Report, r.Applied = done, true
 	return nil
+}
+
+// unsent fails if a record that is still there waits for a later run.
+func (r *redriveReport) unsent() error {
+	var held []string
+	for _, left := range r.LeftOut {
+		if left.Held {
+			held = append(held, command.Printable(left.String()))
+		}
+	}
+	if len(held) == 0 {
+		return nil
+	}
+	return fmt.Errorf("did not send %s.\nRemove the cause and run the command again, or give them up with --skip",
+		strings.Join(held, ";\nnor "))
 }

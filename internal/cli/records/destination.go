@@ -184,7 +184,7 @@ func adviceOn(cause error) string {
 	case errors.Is(cause, writer.ErrExpired):
 		return "; raise the topic's retention.ms, or add --timestamps with now to use the present time, or keep to write it anyway"
 	case errors.Is(cause, writer.ErrPlaceUnknown):
-		return "; name that of the topic's producers with --partitioner: murmur2 for Java, crc32 for librdkafka, fnv1a for Sarama"
+		return "; name the producers' rule with --partitioner: murmur2 for Kafka's own client, crc32 for librdkafka, fnv1a for Sarama"
 	}
 	return ""
 }

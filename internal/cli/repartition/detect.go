@@ -15,15 +15,9 @@ import (
 // sampleOffsets are read at each end of each partition.
 const sampleOffsets = 200
 
-// A fit counts records with a key, and those that each of partitioner.All puts elsewhere.
-type fit struct {
-	keys   int
-	misses map[*partitioner.Partitioner]int
-}
-
 // A sample is what the ends of the source's partitions say about its producers.
 type sample struct {
-	oldest, newest fit
+	oldest, newest partitioner.Fit
 	codecs         [5]int // records by compression type
 }
 
@@ -37,8 +31,7 @@ func (j *job) sample(ctx context.Context) (*sample, error) {
 		return nil, err
 	}
 	s := &sample{}
-	for _, f := range []*fit{&s.newest, &s.oldest} {
-		f.misses = map[*partitioner.Partitioner]int{}
+	for _, f := range []*partitioner.Fit{&s.newest, &s.oldest} {
 		for p := range ends {
 			part := span{topic: j.source, partition: p, from: max(starts[p], ends[p]-sampleOffsets), to: ends[p]}
 			if f == &s.oldest {
@@ -46,14 +39,7 @@ func (j *job) sample(ctx context.Context) (*sample, error) {
 			}
 			err := j.scan(ctx, part, func(r *kgo.Record) error {
 				s.codecs[min(int(r.Attrs.CompressionType()), len(s.codecs)-1)]++
-				if r.Key != nil {
-					f.keys++
-				}
-				for _, candidate := range partitioner.All {
-					if candidate.Hashes(r.Key) && candidate.Partition(r.Key, len(ends)) != p {
-						f.misses[candidate]++
-					}
-				}
+				f.Add(r.Key, p, len(ends))
 				return nil
 			})
 			if err != nil {
@@ -75,12 +61,12 @@ const mergeAdvice = "A key may have records in several partitions, as after a pa
 
 // choose returns the name of the producers' partitioner, or "" if the sample has no keys. named may be "".
 func (s *sample) choose(named string, mergeByTime bool) (string, error) {
-	keys := s.oldest.keys + s.newest.keys
+	keys := s.oldest.Keys + s.newest.Keys
 	var fitting, shares []string
 	for _, p := range partitioner.All {
-		misses := s.oldest.misses[p] + s.newest.misses[p]
+		misses := s.oldest.Misses(p) + s.newest.Misses(p)
 		shares = append(shares, fmt.Sprintf("%s %d", p.Name, keys-misses))
-		fitsNewest := s.newest.misses[p] == 0
+		fitsNewest := s.newest.Misses(p) == 0
 		if misses == 0 || (mergeByTime && fitsNewest) {
 			fitting = append(fitting, p.Name)
 		}

@@ -112,16 +112,29 @@ func (l *Reader) atLeader(ctx context.Context, p client.TopicPartition, attempt 
 // Bound returns the start or an end of a log.
 func (l *Reader) Bound(ctx context.Context, p client.TopicPartition, b client.Bound) (offset int64, _ error) {
 	err := l.atLeader(ctx, p, func(leader int32, _ [16]byte) error {
-		atLeader := client.Requests(func(ctx context.Context, _ string, req kmsg.Request) (kmsg.Response, error) {
-			return Ask[kmsg.Response](ctx, l.Admin, leader, req)
-		})
-		offsets, err := atLeader.Bounds(ctx, []client.TopicPartition{p}, b, nil)
+		offsets, err := l.at(leader).Bounds(ctx, []client.TopicPartition{p}, b, nil)
 		if err == nil {
 			offset = offsets[0]
 		}
 		return err
 	})
 	return offset, err
+}
+
+// FirstSince returns the offset of the first record whose timestamp is at least ms, or -1.
+func (l *Reader) FirstSince(ctx context.Context, p client.TopicPartition, ms int64) (offset int64, _ error) {
+	err := l.atLeader(ctx, p, func(leader int32, _ [16]byte) error {
+		offsets, err := l.at(leader).ListOffsets(ctx, []client.TopicPartition{p}, max(ms, 0))
+		offset = offsets[p]
+		return err
+	})
+	return offset, err
+}
+
+func (l *Reader) at(broker int32) client.Requests {
+	return func(ctx context.Context, _ string, req kmsg.Request) (kmsg.Response, error) {
+		return Ask[kmsg.Response](ctx, l.Admin, broker, req)
+	}
 }
 
 // Whole returns the span from a log's start to its high watermark.

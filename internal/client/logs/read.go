@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -43,6 +44,7 @@ type Record struct {
 	*record.Record
 	Codec      record.Codec
 	ProducerID int64 // -1 if it has none
+	Sequence   int32
 	Outcome    Outcome
 }
 
@@ -111,6 +113,9 @@ func visitBatch(reader *record.Reader, e record.Entry, outcome Outcome, s Span, 
 	for reader.Next() {
 		if r.Record = reader.Record(); int64(r.Offset) < s.From || int64(r.Offset) >= s.End {
 			continue
+		}
+		if r.ProducerID >= 0 {
+			r.Sequence = (e.Batch().BaseSequence() + int32(r.Offset-e.BaseOffset())) & math.MaxInt32
 		}
 		if err := visit(r); err != nil {
 			return err

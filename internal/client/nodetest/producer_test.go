@@ -46,11 +46,11 @@ func TestAProducerRetriesWhenANewConnectionEnds(t *testing.T) {
 		var crashes atomic.Int32
 		properties := client.Properties{"bootstrap.servers": cluster.Addrs()[0], "linger.ms": "30000"}
 		config := must.Get(properties.ProducerConfig(client.Unobserved, "test"))
-		config.DialWith(func(ctx context.Context, kind, address string) (net.Conn, error) {
+		dialer := kgo.Dialer(func(ctx context.Context, kind, address string) (net.Conn, error) {
 			conn, err := network.DialContext(ctx, kind, address)
 			return &crashingConn{Conn: conn, crashes: &crashes}, err
 		})
-		producer := must.Get(config.NewClient())
+		producer := must.Get(config.NewClient(dialer))
 		defer producer.Close()
 
 		must.Succeed(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr())

@@ -425,21 +425,24 @@ test('dead letters are sent back to their topic', async () => {
   quire('kafka-features', '--bootstrap-server', cluster.address, 'upgrade', '--feature', 'share.version=2');
   await Promise.all(['jobs', 'dlq.jobs'].map((name) => api('POST', '/topics', { name, partitions: 1 })));
   quire('group', 'config', 'packing', 'errors.deadletterqueue.topic.name=dlq.jobs');
-  await api('POST', '/topics/jobs/partitions/0/records', { value: base64('job'), headers: [{ key: 'trace', value: null }] });
-  const headers = Object.entries({ group: 'packing', topic: 'jobs', partition: '0', offset: '0' })
-    .map(([name, value]) => ({ key: `__dlq.errors.${name}`, value: base64(value) }));
-  await api('POST', '/topics/dlq.jobs/partitions/0/records', { headers });
-  await open('/topics/dlq.jobs?record=0:0');
+  for (const offset of ['0', '1']) {
+    await api('POST', '/topics/jobs/partitions/0/records', { value: base64('job'), headers: [{ key: 'trace', value: null }] });
+    const headers = Object.entries({ group: 'packing', topic: 'jobs', partition: '0', offset })
+      .map(([name, value]) => ({ key: `__dlq.errors.${name}`, value: base64(value) }));
+    await api('POST', '/topics/dlq.jobs/partitions/0/records', { headers });
+  }
+  await open('/topics/dlq.jobs?record=0:1');
   await press('Send back');
+  await see('This sends 1 record back to jobs');
   await press('Send back', dialog().last().locator('form'));
-  await see('jobs-0 at offset 1');
+  await see('Sent 1 record back.');
   await open('/groups/packing');
   await press('Send dead letters back');
   await see('This sends 1 record back to jobs');
   await audit('redrive');
   await press('Send back');
   await see('Sent 1 record back.');
-  assert.equal((await api('GET', '/topics/jobs/partitions/0/records/2')).headers[0].key, 'trace');
+  assert.equal((await api('GET', '/topics/jobs/partitions/0/records/3')).headers[0].key, 'trace');
 });
 
 test('a topic shows its write rate', async () => {

@@ -161,7 +161,7 @@ func endpoints() []endpoint {
 		{"GET", topic + "/offsets", anyBroker, listOffsets},
 		{"GET", topic + "/groups", anyBroker, listCommits},
 		{"GET", topic + "/records", anyBroker, searchRecords},
-		{"POST", topic + "/partitioner", anyBroker, partitionKey},
+		{"POST", topic + "/partitioner", anyBroker, withKafkaRelay(placeKey)},
 		{"POST", topic + "/encode", anyBroker, encodeRecord},
 		{"GET", topic + "/subjects", anyBroker, listSubjects},
 		{"GET", topic + "/own-subjects", anyBroker, listOwnSubjects},

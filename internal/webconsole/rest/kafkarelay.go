@@ -52,7 +52,7 @@ func withKafkaRelay(handle func(*call) (any, error)) func(*call) (any, error) {
 	}
 }
 
-// clusterAdmin returns a client.CoordinatorAdmin that reaches every broker as the caller. A ListOffsets must have one partition.
+// clusterAdmin returns a client.CoordinatorAdmin that reaches every broker as the caller.
 func (c *call) clusterAdmin() *client.Admin {
 	return client.CoordinatorAdmin(func(ctx context.Context, _ string, req kmsg.Request) (kmsg.Response, error) {
 		now := *c // the call follows changes of leaders
@@ -73,12 +73,8 @@ func (c *call) route(ctx context.Context, req kmsg.Request) (kmsg.Response, erro
 		broker, err = c.coordinatorOf(r.Groups[0].Group)
 	case *kmsg.OffsetCommitRequest:
 		broker, err = c.coordinatorOf(r.Group)
-	case *kmsg.ListOffsetsRequest:
-		t, n := c.img.Topic(r.Topics[0].Topic), r.Topics[0].Partitions[0].Partition
-		if t == nil || int(n) >= len(t.Partitions) || t.Partitions[n].Leader < 0 {
-			return nil, kerr.LeaderNotAvailable
-		}
-		broker = t.Partitions[n].Leader
+	case *kmsg.DescribeConfigsRequest, *kmsg.InitProducerIDRequest:
+		broker = c.node.ID
 	default:
 		err = fmt.Errorf("%s has no route", kmsg.NameForKey(req.Key()))
 	}
@@ -109,7 +105,7 @@ func (c *call) askBroker(ctx context.Context, broker int32, req kmsg.Request) (k
 	}
 	body, err := c.relay(ctx, broker, r)
 	if refusal, ok := errors.AsType[*statusError](err); ok && refusal.status == http.StatusNotFound { // it lacks the route
-		return nil, conflict("broker %d runs an earlier release: upgrade it, or use quire group redrive", broker)
+		return nil, conflict("broker %d runs an earlier release: upgrade it, or use the command line", broker)
 	} else if err != nil {
 		return nil, err
 	}
@@ -134,6 +130,11 @@ func (c *call) describeLeaders(req *kmsg.MetadataRequest) *kmsg.MetadataResponse
 			described.ErrorCode = kerr.UnknownTopicOrPartition.Code
 		default:
 			described.TopicID = t.ID
+			for _, op := range []acl.Operation{acl.Describe, acl.Read, acl.DescribeConfigs} {
+				if c.session.Has(op, acl.Topic, t.Name) {
+					described.AuthorizedOperations |= 1 << op
+				}
+			}
 			for n, p := range t.Partitions {
 				partition := kmsg.MetadataResponseTopicPartition{Partition: int32(n), Leader: p.Leader}
 				described.Partitions = append(described.Partitions, partition)

@@ -15,7 +15,6 @@ import (
 
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
-	"github.com/quire-log/quire/internal/record/partitioner"
 	"github.com/quire-log/quire/internal/serde"
 	"github.com/quire-log/quire/internal/storage"
 )
@@ -211,51 +210,4 @@ func readRecord(c *call) (any, error) {
 		v.Transaction, err = transactionOf(l, e)
 		return v, err
 	})
-}
-
-func produce(c *call) (any, error) {
-	var body struct {
-		Key, Value []byte
-		Headers    []header
-	}
-	t, n, err := c.partition()
-	if err = cmp.Or(err, c.decode(&body)); err != nil {
-		return nil, err
-	}
-	r, builder := record.Record{Timestamp: time.Now().UnixMilli(), Key: body.Key, Value: body.Value}, record.NewBuilder()
-	for _, h := range body.Headers {
-		r.Headers = append(r.Headers, record.Header(h))
-	}
-	builder.Add(r)
-	batch, err := builder.Batch(nil)
-	if err != nil {
-		return nil, err
-	}
-	req := kmsg.NewPtrProduceRequest()
-	req.Acks, req.Topics = -1, []kmsg.ProduceRequestTopic{{Topic: t.Name, TopicID: t.ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: n, Records: batch}}}}
-	resp, err := req.RequestWith(c.ctx, c.client)
-	if err != nil {
-		return nil, err
-	}
-	p := resp.Topics[0].Partitions[0]
-	if len(p.ErrorRecords) > 0 {
-		p.ErrorMessage = p.ErrorRecords[0].ErrorMessage
-	}
-	return map[string]any{"partition": n, "offset": p.BaseOffset}, kafkaError(p.ErrorCode, p.ErrorMessage)
-}
-
-// partitionKey applies the default partitioners of the Java client and of librdkafka, which disagree.
-func partitionKey(c *call) (any, error) {
-	var body struct{ Key []byte }
-	t, err := c.topic()
-	if err = cmp.Or(err, c.decode(&body)); err != nil {
-		return nil, err
-	}
-	if body.Key == nil {
-		return nil, badRequest("key is required: a record without a key may go to any partition")
-	}
-	return map[string]any{
-		"murmur2": partitioner.Murmur2.Partition(body.Key, len(t.Partitions)),
-		"crc32":   partitioner.CRC32.Partition(body.Key, len(t.Partitions)),
-	}, nil
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"net/http"
 	"net/url"
 	"slices"
@@ -16,6 +17,7 @@ import (
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/share/deadletter"
+	"github.com/quire-log/quire/internal/writer"
 )
 
 const (
@@ -35,11 +37,17 @@ func (c *call) redrive() (r redrive.Redrive, _ error) {
 	if err := c.require(acl.Read, acl.Group, deadletter.ProgressGroup(c.group())); err != nil {
 		return r, err
 	}
-	topic := deadletter.Topic(c.img, c.group())
+	topic := cmp.Or(c.query.Get("topic"), deadletter.Topic(c.img, c.group()))
 	if topic == "" || !c.seesTopic(topic) {
 		return r, notFound("group %q has no dead-letter topic that you may describe", c.group())
 	}
 	r = redrive.Redrive{Admin: c.clusterAdmin(), Group: c.group(), Topic: topic, Until: time.Now().Add(redriveStep)}
+	if offset := c.number("offset", -1, 0, math.MaxInt64/4); offset >= 0 {
+		r.Only = &redrive.Position{Partition: int32(c.number("partition", 0, 0, math.MaxInt32)), Offset: offset}
+	}
+	if c.invalid != nil {
+		return r, c.invalid
+	}
 	return r, c.reserveAbout(redriveBytes)
 }
 
@@ -73,8 +81,8 @@ func planRedrive(c *call) (any, error) {
 
 func runRedrive(c *call) (any, error) {
 	var body struct {
-		Ends   map[int32]int64
-		Copies bool
+		Ends         map[int32]int64
+		Copies, Skip bool
 	}
 	r, err := c.redrive()
 	if err = cmp.Or(err, c.decode(&body)); err != nil {
@@ -83,7 +91,7 @@ func runRedrive(c *call) (any, error) {
 	if body.Ends == nil {
 		return nil, badRequest("expected the ends of a plan")
 	}
-	r.Copies = body.Copies
+	r.Copies, r.Skip = body.Copies, body.Skip
 	report, err := r.Send(c.ctx, body.Ends)
 	if err != nil {
 		sent := units.Count(report.Sent, "record")
@@ -96,6 +104,9 @@ func runRedrive(c *call) (any, error) {
 func withStatus(err error) error {
 	if refusal, ok := errors.AsType[*kerr.Error](err); ok {
 		return kafkaError(refusal.Code, new(err.Error()))
+	}
+	if errors.Is(err, writer.ErrStalled) {
+		return unavailable("%v", err)
 	}
 	return err
 }

@@ -4,10 +4,11 @@ import { request, useApi } from '../lib/api.js';
 import { asText, decode } from '../lib/bytes.js';
 import { count, plural, sum } from '../lib/format.js';
 import { checkbox, DialogForm, opens } from '../lib/forms.js';
-import { groupPath, navigate, partitionPath, recordPath, topicPath } from '../lib/router.js';
+import { groupPath, recordPath, withParams } from '../lib/router.js';
 import { button, html, loaded, notice } from '../lib/widgets.js';
 
 /** @import { Resource } from '../lib/api.js' */
+/** @typedef {{topic: string, partition: number, offset: number}} Position */
 /** @typedef {{group: string, topic: string, partition: number, offset: number}} Origin */
 
 const groupsShown = 10;
@@ -19,50 +20,58 @@ function othersNotice(groups) {
   return notice(`These other groups will get the records again: ${groups.slice(0, groupsShown).join(', ')}${more}.`, 'warn');
 }
 
-/** @param {Api.Redrive} report */
-function goneNotice({ gone, firstGone }) {
-  const more = gone > firstGone.length ? ` and ${count(gone - firstGone.length)} more` : '';
-  const text = `The original is gone for ${plural(gone, 'dead letter')}: ${firstGone.join(', ')}${more}. Later runs pass over these.`;
-  return gone > 0 && notice(text, 'warn');
-}
+/** @param {string[]} first @param {number} all */
+const named = (first, all) => first.join(', ') + (all > first.length ? ` and ${count(all - first.length)} more` : '');
 
-/** @param {{id: string, close: () => void}} props */
-function Redrive({ id, close }) {
-  const path = groupPath(id, '/redrive');
+/** @param {Api.Redrive} report */
+const goneNotice = ({ gone, firstGone }) =>
+  gone > 0 && notice(`The original is gone for ${plural(gone, 'dead letter')}: ${named(firstGone, gone)}.`, 'warn');
+
+/** @param {string} verb @param {Api.LeftOut} left */
+const leftOutNotice = (verb, left) =>
+  notice(`${verb} ${plural(left.count, 'dead letter')} ${left.cause}: ${named(left.first, left.count)}.`, 'warn');
+
+/** @param {number} held */
+const heldNote = (held) => held > 0 && html`<p>A later run can still send ${plural(held, 'dead letter')}.</p>`;
+
+/** @param {{id: string, only?: Position, close: () => void}} props only is the one dead letter to send */
+function Redrive({ id, only, close }) {
+  const path = withParams(groupPath(id, '/redrive'), only ?? {});
   /** @type {Resource<Api.RedrivePlan>} */
   const plan = useApi(path, { every: 0 });
   const [copies, setCopies] = useState(false);
-  const [result, setResult] = useState(/** @type {{sent: number, gone: number} | null} */ (null));
+  const [steps, setSteps] = useState(/** @type {Api.Redrive[]} */ ([]));
   async function submit() {
-    const total = { sent: 0, gone: 0 };
-    for (let unfinished = true; unfinished;) {
-      /** @type {Api.Redrive} */
-      const step = await request('POST', path, { ends: plan.data?.ends, copies });
-      total.sent += step.sent;
-      total.gone += step.gone;
-      unfinished = Boolean(step.unfinished);
-    }
-    setResult(total);
+    /** @type {Api.Redrive[]} */
+    const done = [];
+    do done.push(await request('POST', path, { ends: plan.data?.ends, copies }));
+    while (done[done.length - 1].unfinished);
+    setSteps(done);
   }
-  if (result) {
-    const goneSince = result.gone - (plan.data?.gone ?? 0);
-    return html`<div class="stack">${notice(`Sent ${plural(result.sent, 'record')} back.`, 'ok')}
-      ${goneSince > 0 && notice(`Since the preview, the original has gone for ${plural(goneSince, 'more dead letter')}.`, 'warn')}
+  if (steps.length > 0) {
+    const last = steps[steps.length - 1]; // each step looks at the held dead letters again
+    const leftOut = steps.flatMap((step) => step.leftOut.filter((left) => !left.held || step === last));
+    return html`<div class="stack">${notice(`Sent ${plural(sum(steps, (step) => step.sent), 'record')} back.`, 'ok')}
+      ${leftOut.map((left) => leftOutNotice('Left out', left))}${goneNotice(last)}${heldNote(last.held)}
       <div class="actions end">${button('Done', close, 'primary')}</div></div>`;
   }
   /** @param {Api.Redrive} p */
-  const isEmpty = (p) => Object.keys(p.records).length === 0 && p.gone === 0;
+  const isEmpty = (p) => Object.keys(p.records).length === 0 && p.gone === 0 && p.leftOut.length === 0 && !p.unfinished;
+  const nothing = only
+    ? 'This dead letter has been sent back or left out for good.'
+    : 'The group has no dead letters that have not been sent back.';
   /** @param {Api.RedrivePlan} p */
-  const preview = (p) => isEmpty(p) && !p.unfinished ? html`<p>The group has no dead letters that have not been sent back.</p>` : [
+  const preview = (p) => isEmpty(p) ? html`<p>${nothing}</p>` : [
     Object.entries(p.records).map(([topic, n]) =>
       html`<p>This sends <b>${plural(n, 'record')}</b> back to <b>${topic}</b>, with the original key, value and headers.</p>`),
     goneNotice(p),
     Object.keys(p.copies).length > 0 &&
       checkbox(`Send the copies in ${count(sum(Object.values(p.copies), (n) => n))} of them`, copies, setCopies),
+    p.leftOut.map((left) => leftOutNotice('This leaves out', left)), !copies && heldNote(p.held),
     othersNotice(p.otherGroups), p.unfinished && notice('There are more dead letters. Send them in another run.'),
   ];
   return h(DialogForm, { close, stays: true, confirm: 'Send back', submit,
-    body: loaded(plan, preview), blocked: !plan.data || (isEmpty(plan.data) && !plan.data.unfinished) });
+    body: loaded(plan, preview), blocked: !plan.data || isEmpty(plan.data) });
 }
 
 /** @param {string} id of a share group with a dead-letter topic */
@@ -77,37 +86,8 @@ export function originOf(headers) {
     ? { group, topic, partition: Number(partition), offset: Number(offset) } : null;
 }
 
-/** @param {{origin: Origin, letter: Pick<Api.LogRecord, 'key' | 'value' | 'timestamp'>, close: () => void}} props */
-function SendOneBack({ origin: { group, topic, partition, offset }, letter, close }) {
-  const path = `${partitionPath(topic, partition)}/records`;
-  /** @type {Resource<Api.LogRecord>} */
-  const original = useApi(`${path}/${offset}`, { every: 0 });
-  /** @type {Resource<Api.Commits>} */
-  const commits = useApi(`${topicPath(topic)}/groups`, { every: 0 });
-  const r = original.data;
-  // After a topic was created again, the offset may have another record.
-  const isOther = r && (letter.key === null && letter.value === null
-    ? r.timestamp > letter.timestamp + 3_600_000
-    : r.key !== letter.key || r.value !== letter.value);
-  const gone = original.error?.status === 404 || isOther;
-  const whyGone = `The original is gone from ${topic}-${partition}. The page of group ${group} can send the copy in this dead letter.`;
-  return h(DialogForm, {
-    close, confirm: 'Send back', blocked: !r || gone || !commits.data,
-    body: gone ? notice(whyGone, 'warn') : loaded(original, () => [
-      html`<p>Appends the original key, value and headers to ${topic}-${partition}.</p>`,
-      html`<p>Sending all dead letters of ${group} back will send it once more.</p>`,
-      loaded(commits, ({ groups }) => othersNotice([...new Set(groups.map((c) => c.group))].filter((id) => id !== group))),
-    ]),
-    async submit() {
-      /** @type {{offset: number}} */
-      const written = await request('POST', path, { key: r?.key, value: r?.value, headers: r?.headers });
-      navigate(recordPath(topic, partition, written.offset));
-    },
-  });
-}
-
-/** @param {Origin} origin @param {Pick<Api.LogRecord, 'key' | 'value' | 'timestamp'>} letter */
-export const deadLetterActions = (origin, letter) => [
-  opens('Send back', `Send this record back to ${origin.topic}?`, (close) => h(SendOneBack, { origin, letter, close })),
+/** @param {Origin} origin @param {Position} only the dead letter itself */
+export const deadLetterActions = (origin, only) => [
+  opens('Send back', `Send this record back to ${origin.topic}?`, (close) => h(Redrive, { id: origin.group, only, close })),
   html`<a class="button" href=${recordPath(origin.topic, origin.partition, origin.offset)}>Open the original</a>`,
 ];

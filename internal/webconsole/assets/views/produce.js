@@ -12,7 +12,7 @@ import { schemaFormats } from './schema.js';
 
 /** @import { Resource } from '../lib/api.js' */
 /** @import { Draft, Part } from './draft.js' */
-/** @typedef {{murmur2: number, crc32: number}} Placement */
+/** @typedef {Api.Placement} Placement */
 
 const partitionsDrawnMax = 128;
 const formats = [['text', 'Text'], ['hex', 'Hex'], ['schema', 'JSON by a schema']];
@@ -35,21 +35,35 @@ function usePlacement({ name, partitions }, key, format) {
   return { error, ...useApi(body ? `${topicPath(name)}/partitioner` : null, { every: 0, body, version: partitions }) };
 }
 
+/** @param {Placement | undefined} placement */
+function placementText(placement) {
+  if (!placement) return 'A record without a key may go to any partition.';
+  if (placement.partitions.length === 0) return 'The key’s partition is unknown.';
+  return html`This key goes to <b>partition ${placement.partitions[0]}</b>.`;
+}
+
 /** @param {Api.Topic} topic @param {import('../lib/api.js').Resource<Placement>} placement */
 const placementCard = ({ partitions, partitionList }, { data, error }) => card('Where this key goes', html`<div class="body stack">
-  <p role="status" class="lead">${error?.message ?? (data ? html`This key goes to <b>partition ${data.murmur2}</b>.` : 'A record without a key may go to any partition.')}</p>
+  <p role="status" class="lead">${error?.message ?? placementText(data)}</p>
   ${partitions <= partitionsDrawnMax && html`<div class="slots" aria-hidden="true">
-    ${partitionList.map(({ partition }) => html`<span class=${partition === data?.murmur2 ? 'chosen' : ''}>${partition}</span>`)}
+    ${partitionList.map(({ partition }) => html`<span class=${data?.partitions.includes(partition) ? 'chosen' : ''}>${partition}</span>`)}
   </div>`}
-  <p class="muted">The Java client and this form take the key’s murmur2 hash modulo ${partitions}.</p>
-  ${data && data.crc32 !== data.murmur2 && notice(`Clients built on librdkafka hash with CRC32 and pick partition ${data.crc32}, unless they set partitioner=murmur2_random.`)}
+  <p class="muted">This form puts a key where the topic has it. In an empty topic, it follows the Java client.</p>
+  ${data?.note && notice(data.note)}
+  ${data && data.crc32 !== data.murmur2 &&
+    notice(`By default, the Java client picks partition ${data.murmur2}, and clients built on librdkafka pick partition ${data.crc32}.`)}
 </div>`);
 
-/** @param {Api.Topic} topic @param {Api.Bytes} key */
-async function partitionFor({ name, partitionList }, key) {
-  if (key !== null) return /** @type {Placement} */ (await request('POST', `${topicPath(name)}/partitioner`, { key })).murmur2;
-  const online = partitionList.filter((p) => p.leader >= 0);
-  return online[Math.floor(Math.random() * online.length)]?.partition ?? 0;
+/** A tombstone goes to each partition that has its key. @param {Api.Topic} topic @param {Api.Bytes} key @param {boolean} tombstone */
+async function partitionsFor({ name, partitionList }, key, tombstone) {
+  if (key === null) {
+    const online = partitionList.filter((p) => p.leader >= 0);
+    return [online[Math.floor(Math.random() * online.length)]?.partition ?? 0];
+  }
+  /** @type {Placement} */
+  const { partitions, note } = await request('POST', `${topicPath(name)}/partitioner`, { key, tombstone });
+  if (partitions.length === 0) throw new Error(note);
+  return partitions;
 }
 
 /** Chooses the subject of a key or value, and offers its template. @param {{topic: string, title: string, part: Part, change: (to: Partial<Part>) => void}} props */
@@ -105,7 +119,10 @@ function ProduceForm({ topic, draft }) {
       value: tombstone ? null : value.kept ?? await bytesOf(topic.name, value),
       headers: headersOf(headers, draft).filter((header) => !draft.headers.includes(header) || !stale.includes(header.key)),
     };
-    setWritten(await request('POST', `${partitionPath(topic.name, partition || (ownPartition ?? await partitionFor(topic, record.key)))}/records`, record));
+    const chosen = partition || ownPartition;
+    for (const n of chosen === undefined ? await partitionsFor(topic, record.key, tombstone) : [chosen]) {
+      setWritten(await request('POST', `${partitionPath(topic.name, n)}/records`, record));
+    }
   }));
   /** @param {string} title @param {Part} part @param {(to: Partial<Part>) => void} change @param {Record<string, unknown>} attributes */
   const fields = (title, part, change, attributes, tag = 'input') => html`<div class="row">

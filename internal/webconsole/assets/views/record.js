@@ -118,7 +118,7 @@ export function RecordDetail({ topic: about, position }) {
   /** A dead letter goes back to its own topic. @param {Omit<Api.LogRecord, 'batch'>} r */
   function sendActions(r) {
     const origin = originOf(r.headers);
-    if (origin) return deadLetterActions(origin, r);
+    if (origin) return deadLetterActions(origin, { topic, partition, offset });
     const editor = withParams(`${topicPath(topic)}/produce`, { copyOf: position });
     return !r.marker && writable && [sendAgain(about, path, r), html`<a class="button" href=${editor}>Edit and send</a>`];
   }

@@ -1,0 +1,175 @@
+package redrive
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/client/logs"
+	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/writer"
+)
+
+// futureMs is how far Kafka lets a record's timestamp be ahead by default.
+const futureMs = 3600 * 1000
+
+// A target is a topic that dead letters go back to.
+type target struct {
+	*writer.Writer
+	futureMs     int64
+	policyUnseen bool
+	counted      int64 // of the records that it has written, in the report
+}
+
+// target returns nil for a topic that does not exist.
+func (w *walk) target(ctx context.Context, topic string) (*target, error) {
+	if t := w.targets[topic]; t != nil {
+		return t, nil
+	}
+	reject := func(r *writer.Refusal) error {
+		w.letters[r.Position].leaveOut(Refused)
+		w.letters[r.Position].refusal = r.Cause
+		return nil
+	}
+	o := writer.Options{KeepPartitions: true, Timestamps: writer.NewTimestamps, Reject: reject, DryRun: !w.sends} // keeps I3
+	opened, err := writer.Open(ctx, w.Admin, topic, o)
+	if client.Is(err, kerr.UnknownTopicOrPartition) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	allowed := opened.Number("message.timestamp.after.max.ms", futureMs)
+	w.targets[topic] = &target{Writer: opened, futureMs: max(allowed, futureMs), policyUnseen: !opened.SeesConfigs()}
+	return w.targets[topic], nil
+}
+
+func newAttempt(ctx context.Context, a *client.Admin, s stretch) (attempt, error) {
+	producer, err := writer.NewProducerID(ctx, a)
+	return attempt{s, producer, time.Now().UnixMilli()}, err
+}
+
+// A delivery decides on the letters of one step, and sends their records.
+type delivery struct {
+	*walk
+	attempt attempt
+	resumes bool
+	begin   func() error // sets attempt, before the first record of a new step is written
+}
+
+func (d *delivery) deliver(ctx context.Context) error {
+	letters := slices.DeleteFunc(slices.Clone(d.letters), func(l *letter) bool { return l.repeats })
+	slices.SortFunc(letters, compareLetters)
+	for len(letters) > 0 {
+		n := 1
+		for n < len(letters) && letters[n].source() == letters[0].source() {
+			n++
+		}
+		if err := d.deliverTo(ctx, letters[0].source(), letters[:n]); err != nil {
+			return err
+		}
+		letters = letters[n:]
+	}
+	return nil
+}
+
+func (d *delivery) deliverTo(ctx context.Context, partition client.TopicPartition, letters []*letter) error {
+	t, err := d.target(ctx, partition.Topic)
+	if err != nil {
+		return err
+	}
+	if t == nil || int(partition.Partition) >= t.Partitions() {
+		for _, l := range letters {
+			l.gone, l.held = true, true
+		}
+		return nil
+	}
+	p := &parcel{delivery: d, target: t, partition: partition}
+	if d.resumes {
+		if p.sent, err = findSent(ctx, d.logs, partition, d.attempt); err != nil {
+			return err
+		}
+	}
+	s := search{logs: d.logs, letters: letters}
+	s.visit = func(l *letter, r logs.Record, why absence) error { return p.take(ctx, s.letters, r, why) }
+	err = s.run(ctx)
+	if err == nil {
+		err = t.Flush(ctx)
+	}
+	if written := t.Result().Written; d.sends {
+		d.report.Sent, t.counted = d.report.Sent+written-t.counted, written
+	}
+	return err
+}
+
+// A parcel is the part of a delivery that goes to one partition.
+type parcel struct {
+	*delivery
+	target    *target
+	partition client.TopicPartition
+	sent      sentRecords // by an interrupted attempt
+	later     map[int64]Reason
+	started   bool
+}
+
+// take decides on the first of the letters that are left. keeps I6 and I7
+func (p *parcel) take(ctx context.Context, left []*letter, r logs.Record, why absence) (err error) {
+	l, t := left[0], p.target
+	if why != present || !l.standsFor(r.Record, t.futureMs) {
+		return p.takeCopy(ctx, l, why)
+	}
+	if r.Key != nil && (t.Compacted() || t.policyUnseen) && p.later == nil {
+		if p.later, err = findLater(ctx, p.logs, p.partition, left); err != nil {
+			return err
+		}
+	}
+	switch later := p.later[l.Offset]; {
+	case r.Outcome == logs.Aborted:
+		l.leaveOut(Aborted)
+	case r.Outcome == logs.Undecided:
+		l.leaveOut(Undecided)
+	case p.sent.take(r.Record):
+		l.leaveOut(SentBefore)
+	case later != "" && t.policyUnseen:
+		l.leaveOut(PolicyUnseen)
+	case later != "":
+		l.leaveOut(later)
+	default:
+		return p.write(ctx, l, r.Record, r.Codec)
+	}
+	return nil
+}
+
+// takeCopy decides on a letter whose original is gone. keeps I5
+func (p *parcel) takeCopy(ctx context.Context, l *letter, why absence) error {
+	l.gone, l.canSendCopy = true, l.hasCopy() && why != removed && why != noPartition && !p.target.Compacted()
+	switch {
+	case l.canSendCopy && p.sent.take(&l.copied):
+		l.leaveOut(SentBefore)
+	case !l.canSendCopy || !p.Copies:
+		l.held = why != removed
+	case p.target.policyUnseen && l.copied.Key != nil:
+		l.leaveOut(PolicyUnseen)
+	default:
+		return p.write(ctx, l, &l.copied, record.None)
+	}
+	return nil
+}
+
+// write keeps the codec of the original, which may not fit its topic without it.
+func (p *parcel) write(ctx context.Context, l *letter, r *record.Record, codec record.Codec) error {
+	if !p.started && p.sends {
+		if p.attempt == (attempt{}) {
+			if err := p.begin(); err != nil {
+				return err
+			}
+		}
+		p.target.WriteAs(p.attempt.producer, p.partition.Partition, p.sent.nextSequence)
+	}
+	p.started, p.target.Codec = true, codec
+	again := writer.FromStored(r)
+	again.Partition = p.partition.Partition
+	return p.target.Write(ctx, again, int64(l.index))
+}

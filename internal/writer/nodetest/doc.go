@@ -1,0 +1,2 @@
+// Package nodetest has the tests of package writer that start whole nodes.
+package nodetest
