@@ -145,6 +145,13 @@ func (s *scene) repartitioned() topicAt {
 	return s.at("t2")
 }
 
+func (s *scene) copied() topicAt {
+	s.complete(s.root, "copy t t2")
+	c := s.at("t2")
+	c.lags = true // the last commit returns before its markers are written
+	return c
+}
+
 func (s *scene) deadLetters() topicAt {
 	features := user{s.T, s.root.flags + " upgrade --feature share.version=2"}
 	features.run("kafka-features", 0, "")

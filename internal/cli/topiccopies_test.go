@@ -4,6 +4,8 @@ import (
 	"regexp"
 	"testing"
 	"time"
+
+	"github.com/quire-log/quire/quiretest"
 )
 
 func TestAnErasureNamesTheCopyThatItCannotReach(t *testing.T) {
@@ -26,6 +28,25 @@ func TestAnErasureNamesTheCopyThatItCannotReach(t *testing.T) {
 	s.root.run("erase --topic t --key bob", 1, "add --yes")
 	s.root.run("erase --topic t --key bob --yes", 0, "Topic t3 has 1 record")
 	s.at("t3").has()
+}
+
+func TestACopyOpensItsRecordsToNobodyElse(t *testing.T) {
+	s := newScene(t)
+	s.fill(time.Now())
+	open := quiretest.Start(t).Addr()
+	s.root.run("topic create existing", 0, "")
+	s.root.run("copy t existing", 0, "Copied 2 records")
+	s.root.run("kafka-acls --add --deny-principal User:eve --operation Read --topic t", 0, "")
+	s.root.run("copy t existing", 1, "User:eve may be able to read existing")
+	s.root.run("copy t t --to "+open, 1, "User:eve may be able to read t in the target...--no-acls")
+	s.root.run("copy t t --no-acls --to "+open, 0, "Copied 2 records")
+	s.eve.run("copy t stolen --no-acls", 1, "Read on topic t")
+
+	other := newSite(t)
+	s.root.run("copy t t --to "+other.address+" --to-config "+other.rootLogin, 0, "Gave t 1 ACL of t")
+	other.eve.run("consume t", 1, "Read")
+	s.root.run("kafka-acls --add --deny-principal User:eve --operation Describe --cluster", 0, "")
+	s.eve.run("copy existing u", 1, "Describe on the cluster...--no-acls")
 }
 
 func TestAnErasureLeavesOtherTopicsAlone(t *testing.T) {

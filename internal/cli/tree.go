@@ -58,7 +58,7 @@ func sections() []section {
 			{"container", serve.ContainerCommand}, {"kubernetes", kubernetes.Command},
 		}},
 		{"Work with topics and records", []declaration{
-			{"topic", topicCommand}, {"produce", records.Produce}, {"consume", records.Consume},
+			{"topic", topicCommand}, {"produce", records.Produce}, {"consume", records.Consume}, {"copy", records.Copy},
 			{"group", groupCommand}, {"schema", schemas.Command}, {"erase", erase.Command},
 		}},
 		{"Connect and control access", []declaration{

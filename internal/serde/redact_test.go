@@ -29,7 +29,8 @@ func redaction(edits string) *Redaction {
 func registerPeople(f fake) {
 	f.register("avro", sr.TypeAvro, `{"type":"record","name":"P","fields":[
 		{"name":"n","type":["int","long"]},{"name":"name","type":"string"},{"name":"nick","type":"string","default":"none"},
-		{"name":"cards","type":{"type":"array","items":["null",{"type":"record","name":"C","fields":[{"name":"no","type":["string","null"]}]}]}},
+		{"name":"cards","type":{"type":"array","items":
+			["null",{"type":"record","name":"C","fields":[{"name":"no","type":["string","null"]}]}]}},
 		{"name":"tags","type":{"type":"map","values":"string"}}]}`)
 	f.register("proto", sr.TypeProtobuf, `syntax = "proto3"; message Other { int32 x = 1; }
 		message P { int64 n = 1; string name = 2; repeated C cards = 3; message C { optional string no = 1; } }`)
@@ -75,7 +76,9 @@ func TestRedaction(t *testing.T) {
 func TestRedactionKeepsWhatItDoesNotEdit(t *testing.T) {
 	f := newFake(t)
 	registerPeople(f)
-	apply := func(edits string, field Field) ([]byte, error) { return redaction(edits).Apply(t.Context(), f.client, field) }
+	apply := func(edits string, field Field) ([]byte, error) {
+		return redaction(edits).Apply(t.Context(), f.client, field)
+	}
 	encoder := must.Get(f.client.Encoder(t.Context(), "avro", ""))
 	person := func(name string) []byte {
 		return must.Get(encoder.Encode([]byte(`{"n":{"long":1},"name":"` + name + `","cards":[],"tags":{}}`)))

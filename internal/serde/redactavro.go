@@ -92,7 +92,7 @@ func (e *edit) avroReplacement(f avroField) (v any, err error) {
 			return nil, nil
 		}
 		if v, err = c.convertDefault(f, at); err != nil {
-			return nil, fmt.Errorf("its Avro schema requires field %s, and has no default for it: give it a value with --set %[1]s=VALUE", at)
+			return nil, fmt.Errorf("its Avro schema requires field %s, without a default: give it a value with --set %[1]s=VALUE", at)
 		}
 		return v, nil
 	}

@@ -3,6 +3,7 @@ package transfer
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -31,4 +32,69 @@ func ACLsForCopy(rules, present []client.ACL, from, to string) (added []client.A
 	}
 	SortDenyFirst(added)
 	return added
+}
+
+// anybody is the entry that lets everyone read.
+var anybody = client.ACLEntry{Principal: "User:*", Host: "*", Operation: kmsg.ACLOperationRead, Permission: kmsg.ACLPermissionTypeAllow}
+
+// Readers are the rules that decide who reads a topic.
+type Readers struct {
+	allows, denies []client.ACLEntry
+	// HasRules is false if no rule at all covers the topic. allow.everyone.if.no.acl.found then decides.
+	HasRules bool
+}
+
+// Everyone are the readers of a topic in a cluster without an authorizer.
+func Everyone() Readers { return Readers{allows: []client.ACLEntry{anybody}, HasRules: true} }
+
+// ReadersOf picks the readers of a topic from the rules of its cluster.
+func ReadersOf(rules []client.ACL, topic string) (r Readers) {
+	for _, rule := range rules {
+		if !rule.CoversTopic(topic) {
+			continue
+		}
+		r.HasRules = true
+		switch {
+		case rule.Operation != kmsg.ACLOperationRead && rule.Operation != kmsg.ACLOperationAll:
+		case rule.Permission == kmsg.ACLPermissionTypeAllow:
+			r.allows = append(r.allows, rule.ACLEntry)
+		default:
+			r.denies = append(r.denies, rule.ACLEntry)
+		}
+	}
+	return r
+}
+
+// Beyond returns a principal that may be among r and not among the readers of an original, or "" if there is none.
+// It assumes the worst of what the rules do not say: who is in a group, and who reads a topic without rules.
+func (r Readers) Beyond(original Readers) string {
+	if !r.HasRules {
+		r = Everyone()
+	}
+	for _, allow := range r.allows {
+		if includes(r.denies, allow) {
+			continue
+		}
+		if !includes(original.allows, allow) {
+			return allow.Principal
+		}
+		for _, deny := range original.denies {
+			areOthers := isOneUser(allow.Principal) && isOneUser(deny.Principal) && allow.Principal != deny.Principal
+			if !areOthers && !includes(r.denies, deny) {
+				return deny.Principal
+			}
+		}
+	}
+	return ""
+}
+
+// includes reports whether one of some entries applies to everybody to whom another does.
+func includes(entries []client.ACLEntry, other client.ACLEntry) bool {
+	return slices.ContainsFunc(entries, func(e client.ACLEntry) bool {
+		return (e.Principal == other.Principal || e.Principal == anybody.Principal) && (e.Host == other.Host || e.Host == anybody.Host)
+	})
+}
+
+func isOneUser(principal string) bool {
+	return strings.HasPrefix(principal, "User:") && principal != anybody.Principal
 }

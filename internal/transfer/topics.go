@@ -46,14 +46,15 @@ func (c *Cluster) ReadConfigs(ctx context.Context, names []string, each func(str
 			}
 			failure = Worse(failure, ResponseError(r.ErrorCode, r.ErrorMessage, "%s", what))
 			if r.ErrorCode == 0 && slices.Contains(names, r.ResourceName) {
-				each(r.ResourceName, topicConfigs(r.Configs))
+				each(r.ResourceName, TopicConfigsOf(r.Configs))
 			}
 		}
 	}
 	return failure
 }
 
-func topicConfigs(described []kmsg.DescribeConfigsResponseResourceConfig) TopicConfigs {
+// TopicConfigsOf sorts the configs that a broker has described.
+func TopicConfigsOf(described []kmsg.DescribeConfigsResponseResourceConfig) TopicConfigs {
 	c := TopicConfigs{map[string]string{}, map[string]string{}, make(map[string]string, len(described))}
 	for _, v := range described {
 		if v.Value == nil {

@@ -108,6 +108,11 @@ func Open(ctx context.Context, a *client.Admin, name string, o Options) (*Writer
 	return w, nil
 }
 
+// PlaceBy replaces Options.KeepPartitions and Options.Partitioner before the first Write, for a Job whose progress decides them.
+func (w *Writer) PlaceBy(keepPartitions bool, p *partitioner.Partitioner) {
+	w.o.KeepPartitions, w.placer.named = keepPartitions, p
+}
+
 // Partitions counts the topic's partitions.
 func (w *Writer) Partitions() int { return w.topic.partitions }
 

@@ -29,7 +29,7 @@ type mirrorCommand struct {
 	*cobra.Command
 	env    command.Env
 	target *connect.Connection
-	source *connect.Source // nil if the command needs none
+	source *connect.Second // nil if the command needs none
 	admin  *client.Admin   // of the target, while connect runs
 }
 

@@ -1,3 +1,3 @@
-// Package records implements the commands for records: quire produce, quire consume and quire topic trim.
+// Package records implements the commands for records: quire produce, quire consume, quire copy and quire topic trim.
 // It keeps the invariants of package command.
 package records

@@ -51,7 +51,7 @@ func (d *decoder) matches(ctx context.Context, r *kgo.Record) (bool, error) {
 			return false, nil
 		}
 	}
-	key, value := fieldOf(r, true), fieldOf(r, false)
+	key, value := serde.FieldOf(r, true), serde.FieldOf(r, false)
 	if d.keys != nil {
 		isWanted := func(text []byte) bool {
 			return slices.ContainsFunc(d.keys, func(wanted string) bool { return d.equal(text, wanted) })

@@ -95,9 +95,9 @@ func (p position) offset() kgo.Offset {
 
 // A span is the offsets of a partition from next up to end, which is excluded.
 type span struct {
-	next, end int64
-	logEnd    int64 // the end offset of the partition
-	exhausted bool  // a consumer gets no more records before end
+	next, end        int64
+	logStart, logEnd int64 // of the partition
+	exhausted        bool  // a consumer gets no more records before end
 }
 
 func (s *span) isFinished() bool { return s.exhausted || s.next >= s.end }
@@ -158,7 +158,7 @@ func spansOf(
 	}
 	spans := map[int32]*span{}
 	for p := range ends {
-		spans[p.Partition] = &span{next: found[0][p], end: found[1][p], logEnd: ends[p]}
+		spans[p.Partition] = &span{next: found[0][p], end: found[1][p], logStart: starts[p], logEnd: ends[p]}
 	}
 	return spans, nil
 }

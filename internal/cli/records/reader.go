@@ -1,6 +1,7 @@
 package records
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -44,6 +45,7 @@ type reader struct {
 	timeout time.Duration // of the wait for the next record
 
 	read, taken int64 // records
+	skips       bool  // it has passed over a record
 	consumer    *client.Consumer
 	unfinished  int // spans
 }
@@ -127,6 +129,15 @@ func (r *reader) readInto(ctx context.Context, to receiver) error {
 	return nil
 }
 
+// readAll opens the reader, reads into a receiver, and closes it.
+func (r *reader) readAll(ctx context.Context, to receiver) error {
+	if err := r.open(); err != nil {
+		return err
+	}
+	err := r.readInto(ctx, to)
+	return cmp.Or(err, r.close())
+}
+
 // wantsMore reports whether --count and the end of the spans are both still ahead.
 func (r *reader) wantsMore() bool { return r.taken != r.most && (r.follow || r.unfinished > 0) }
 
@@ -193,10 +204,12 @@ func (r *reader) offer(ctx context.Context, e *extent, rec *kgo.Record, to recei
 	}
 	r.read++
 	if e != nil && !e.window.Contains(rec.Timestamp.UnixMilli()) {
+		r.skips = true
 		return nil
 	}
 	value, passes, err := r.passes(ctx, rec)
 	if err != nil || !passes {
+		r.skips = true
 		return errors.Join(err, ctx.Err()) // a signal may have interrupted the wait for a schema
 	}
 	if err := to.take(ctx, rec, value); err != nil {

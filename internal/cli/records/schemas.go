@@ -25,6 +25,7 @@ type decoder struct {
 	keyFormat, valueFormat, where string
 	ignoreCase                    bool
 	url                           *string
+	hidesValues                   bool // messages leave out why a value is not decoded, which may quote it
 	namesTopics                   bool // messages name a record's topic, since there are several
 
 	registry *serde.Registry
@@ -44,7 +45,8 @@ func (d *decoder) define(flags *pflag.FlagSet) {
 	flags.StringVar(&d.keyFormat, "key-format", "", "decode keys as `FORMAT`")
 	command.Offer(flags, "format", serde.Formats...)
 	command.Offer(flags, "key-format", serde.Formats...)
-	flags.StringVar(&d.where, "where", "", "take only records whose decoded value meets `CONDITIONS`, such as 'status = paid and total > 20'")
+	flags.StringVar(&d.where, "where", "",
+		"take only records whose decoded value meets `CONDITIONS`, such as 'status = paid and total > 20'")
 	flags.BoolVarP(&d.ignoreCase, "ignore-case", "i", false, "ignore case in --where, --key, --header, --key-contains and --value-contains")
 	d.url = connect.RegistryFlag(flags)
 	d.matcher.define(flags)
@@ -107,7 +109,7 @@ func (d *decoder) passes(ctx context.Context, r *kgo.Record) (_ *serde.Decoded, 
 	if passes, err = d.matches(ctx, r); !passes || d.filter == nil {
 		return nil, passes, err
 	}
-	value := d.decodeField(ctx, fieldOf(r, false), d.valueFormat)
+	value := d.decodeField(ctx, serde.FieldOf(r, false), d.valueFormat)
 	if value.Err = value.WhyNoJSON(r.Value); value.Unavailable() {
 		return nil, false, d.untestable("--where", r, value.Err)
 	}
@@ -121,9 +123,9 @@ func (d *decoder) show(ctx context.Context, r *kgo.Record, decoded *serde.Decode
 	if decoded != nil {
 		value = d.shown(*decoded, d.valueFormat)
 	} else {
-		value = d.showField(ctx, r, "value", fieldOf(r, false), d.valueFormat)
+		value = d.showField(ctx, r, "value", serde.FieldOf(r, false), d.valueFormat)
 	}
-	return d.showField(ctx, r, "key", fieldOf(r, true), d.keyFormat), value
+	return d.showField(ctx, r, "key", serde.FieldOf(r, true), d.keyFormat), value
 }
 
 func (d *decoder) showField(ctx context.Context, r *kgo.Record, what string, f serde.Field, format string) []byte {
@@ -174,20 +176,6 @@ func (d *decoder) ofTopic(before, topic string) string {
 	return before + topic
 }
 
-// fieldOf returns the key or the value of a record.
-func fieldOf(r *kgo.Record, isKey bool) serde.Field {
-	f := serde.Field{Topic: r.Topic, Data: r.Value, Key: r.Key, IsKey: isKey}
-	if isKey {
-		f.Data = r.Key
-	}
-	for _, h := range r.Headers {
-		if h.Key == serde.SchemaHeader(isKey) {
-			f.Header = h.Value
-		}
-	}
-	return f
-}
-
 func (d *decoder) decodeField(ctx context.Context, f serde.Field, name string) serde.Decoded {
 	format := cmp.Or(serde.Format(name), serde.Auto)
 	var registry *serde.Registry
@@ -202,6 +190,9 @@ func (d *decoder) warn(ctx context.Context, r *kgo.Record, what string, decoded 
 	const warningsMax = 5
 	if decoded.Err == nil || ctx.Err() != nil {
 		return
+	}
+	if d.hidesValues {
+		decoded.Err = errors.New("the filter passes over it")
 	}
 	if decoded.SchemaID != 0 {
 		what += fmt.Sprintf(" (schema %d)", decoded.SchemaID)

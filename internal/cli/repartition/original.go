@@ -3,29 +3,16 @@ package repartition
 import (
 	"context"
 	"encoding/json"
-	"errors"
-	"slices"
-	"strings"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/client"
-	"github.com/quire-log/quire/internal/erase/erasedkeys"
-	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/transfer"
 )
 
 // storeOriginal tells the cluster that the target has records of the source, so that an erasure from the source reaches it. keeps I10
 func (j *job) storeOriginal(ctx context.Context) error {
-	var changes client.ConfigChanges
-	changes.Add(kmsg.ConfigResourceTypeTopic, j.Target, metadata.CopyOfConfig, &j.Source)
-	return j.retry(ctx, "marking topic "+j.Target+" as a copy", func(ctx context.Context) error {
-		err := client.Once(j.client).AlterConfigs(ctx, changes)
-		if errors.Is(err, kerr.InvalidConfig) { // Apache Kafka, or an older Quire
-			return nil
-		}
-		j.isKnownCopy = err == nil
+	return j.retry(ctx, "marking topic "+j.Target+" as a copy", func(ctx context.Context) (err error) {
+		j.isKnownCopy, err = transfer.MarkCopy(ctx, j.client, j.Source, j.Target)
 		return err
 	})
 }
@@ -48,50 +35,14 @@ func (j *job) erasedSince(ctx context.Context, stamp string) (bool, error) {
 	return now != stamp, err
 }
 
-// erasureStamp returns the source's erasedkeys.StampConfig, or "". It asks each leader, since one that is behind still serves the records.
-func (j *job) erasureStamp(ctx context.Context) (string, error) {
+// erasureStamp returns the source's transfer.ErasureStamp, or "" if no erasure reaches the target.
+func (j *job) erasureStamp(ctx context.Context) (stamp string, _ error) {
 	if !j.isKnownCopy {
 		return "", nil
 	}
-	var stamps []string
-	err := j.retry(ctx, "looking for erasures from topic "+j.Source, func(ctx context.Context) error {
-		source, err := j.lookUp(ctx, j.Source)
-		if err != nil {
-			return err
-		}
-		stamps = nil
-		for _, leader := range slices.Compact(slices.Sorted(slices.Values(source.leaders))) {
-			stamp, err := j.stampAt(ctx, leader)
-			if err != nil {
-				return err
-			}
-			stamps = append(stamps, stamp)
-		}
-		return nil
+	err := j.retry(ctx, "looking for erasures from topic "+j.Source, func(ctx context.Context) (err error) {
+		stamp, err = transfer.ErasureStamp(ctx, j.client, j.Source)
+		return err
 	})
-	slices.Sort(stamps)
-	return strings.Join(slices.Compact(stamps), ","), err
-}
-
-func (j *job) stampAt(ctx context.Context, leader int32) (stamp string, _ error) {
-	if leader < 0 {
-		return "", kerr.LeaderNotAvailable
-	}
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	req.Resources = []kmsg.DescribeConfigsRequestResource{
-		{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: j.Source, ConfigNames: []string{erasedkeys.StampConfig}},
-	}
-	resp, err := req.RequestWith(ctx, j.client.Broker(int(leader)))
-	if err != nil {
-		return "", err
-	}
-	for _, r := range resp.Resources {
-		err = errors.Join(err, kerr.ErrorForCode(r.ErrorCode))
-		for _, c := range r.Configs {
-			if c.Name == erasedkeys.StampConfig && c.Value != nil {
-				stamp = *c.Value
-			}
-		}
-	}
 	return stamp, err
 }

@@ -41,6 +41,7 @@ var rows = []row{
 	{command: "produce", args: "produced --key-separator :", bound: steps},
 	{command: "consume", args: "orders", bound: steps},
 	{command: "consume", args: "orders --group readers --count 12", bound: steps},
+	{command: "copy", args: "orders copied", bound: steps},
 	{command: "group list"},
 	{command: "group describe", args: "a"},
 	{command: "group reset", args: "b --topic orders --to-earliest --yes"},
