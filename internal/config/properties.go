@@ -34,7 +34,7 @@ func ReadProperties(r io.Reader) (map[string]string, error) {
 	return p.Values, err
 }
 
-// ParseProperties parses as java.util.Properties does. The encoding is ISO 8859-1 unless the file has a byte order mark or is UTF-16.
+// ParseProperties parses as java.util.Properties does. The encoding is ISO 8859-1 unless the file has a byte order mark.
 func ParseProperties(r io.Reader) (Properties, error) {
 	raw, err := io.ReadAll(io.LimitReader(r, propertiesBytesMax+1))
 	if err != nil {
@@ -43,11 +43,11 @@ func ParseProperties(r io.Reader) (Properties, error) {
 	if len(raw) > propertiesBytesMax {
 		return Properties{}, errors.New("properties: larger than 16 MiB")
 	}
-	text, unicode, err := textfile.Decode(raw)
+	text, marked, err := textfile.Decode(raw)
 	if err != nil {
 		return Properties{}, err
 	}
-	return parseProperties(string(text), !unicode)
+	return parseProperties(string(text), !marked)
 }
 
 var (

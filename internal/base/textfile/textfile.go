@@ -2,13 +2,13 @@ package textfile
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"os"
-	"unicode/utf16"
-	"unicode/utf8"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 // BytesMax is the size of the largest file that Read accepts.
@@ -35,72 +35,35 @@ func Read(name string) ([]byte, error) {
 	return text, nil
 }
 
-// mark is the byte order mark.
-const mark = "\ufeff"
+// Mark is the byte order mark.
+const Mark = "\ufeff"
 
-// Decode removes byte order marks and converts UTF-16 to UTF-8. unicode reports whether the file starts as either.
-// Files that were joined have a mark at the start of later lines too.
-func Decode(raw []byte) (text []byte, unicode bool, err error) {
-	if bytes.HasPrefix(raw, []byte("\xff\xfe\x00\x00")) || bytes.HasPrefix(raw, []byte("\x00\x00\xfe\xff")) {
-		return nil, false, errors.New("the file is UTF-32: save it as UTF-8")
+// ToUTF8 converts a text that begins with a byte order mark, and removes the mark. keeps I1 and I2
+func ToUTF8(raw []byte) ([]byte, error) {
+	text, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), raw)
+	return text, err
+}
+
+// Decode is ToUTF8 for a file that must be text in one encoding. marked reports whether it began with a byte order mark.
+func Decode(raw []byte) (text []byte, marked bool, err error) {
+	if text, err = ToUTF8(raw); err != nil {
+		return nil, false, err
 	}
-	order, isUTF16 := utf16Order(raw)
+	marked = !bytes.Equal(text, raw)
+	before, _, hasLaterMark := bytes.Cut(text, []byte(Mark))
 	switch {
-	case isUTF16 && len(raw)%2 != 0:
-		return nil, false, errors.New("the file starts as UTF-16 but has an odd number of bytes: save it as UTF-8")
-	case isUTF16:
-		return withoutMarks(decodeUTF16(raw, order)), true, nil
-	case bytes.HasPrefix(raw, []byte(mark)):
-		return withoutMarks(raw), true, nil
-	case utf8.Valid(raw):
-		return withoutMarks(raw), false, nil
+	case bytes.IndexByte(text, 0) >= 0:
+		return nil, false, errors.New("the file has a zero byte, as in UTF-16 without a byte order mark: save it as UTF-8")
+	case hasLaterMark:
+		return nil, false, fmt.Errorf("line %d has a byte order mark, as when files are joined: save the parts as UTF-8 without one",
+			bytes.Count(before, []byte("\n"))+1)
+	case isUTF16(raw) && bytes.Contains(text, []byte(replacement)):
+		return nil, false, errors.New("the file is cut off, or joins files with different encodings: save it as UTF-8")
 	}
-	return raw, false, nil
+	return text, marked, nil
 }
 
-// utf16Order recognises UTF-16 by its mark, or by the zero bytes of its first two characters.
-func utf16Order(raw []byte) (_ binary.ByteOrder, isUTF16 bool) {
-	switch {
-	case bytes.HasPrefix(raw, []byte("\xff\xfe")):
-		return binary.LittleEndian, true
-	case bytes.HasPrefix(raw, []byte("\xfe\xff")):
-		return binary.BigEndian, true
-	case len(raw) >= 4 && raw[0] != 0 && raw[1] == 0 && raw[2] != 0 && raw[3] == 0:
-		return binary.LittleEndian, true
-	case len(raw) >= 4 && raw[0] == 0 && raw[1] != 0 && raw[2] == 0 && raw[3] != 0:
-		return binary.BigEndian, true
-	}
-	return nil, false
-}
-
-// decodeUTF16 follows each mark, since joined files may differ in their byte order.
-func decodeUTF16(raw []byte, order binary.ByteOrder) []byte {
-	units := make([]uint16, len(raw)/2)
-	for i := range units {
-		unit := raw[2*i : 2*i+2]
-		if marked, isMark := utf16Order(unit); isMark {
-			order = marked
-		}
-		units[i] = order.Uint16(unit)
-	}
-	return []byte(string(utf16.Decode(units)))
-}
-
-// withoutMarks removes the marks at the start of lines. An empty file among joined ones leaves several in a row.
-func withoutMarks(text []byte) []byte {
-	if !bytes.Contains(text, []byte(mark)) {
-		return text
-	}
-	kept := make([]byte, 0, len(text))
-	for {
-		before, after, found := bytes.Cut(text, []byte(mark))
-		kept, text = append(kept, before...), after
-		if !found {
-			return kept
-		}
-		startsLine := len(kept) == 0 || kept[len(kept)-1] == '\n' || kept[len(kept)-1] == '\r'
-		if !startsLine && len(text) > 0 {
-			kept = append(kept, mark...)
-		}
-	}
+// isUTF16 reports whether a text begins with one of the byte order marks of UTF-16.
+func isUTF16(raw []byte) bool {
+	return bytes.HasPrefix(raw, []byte("\xff\xfe")) || bytes.HasPrefix(raw, []byte("\xfe\xff"))
 }

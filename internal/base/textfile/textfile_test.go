@@ -1,37 +1,58 @@
 package textfile
 
 import (
+	"errors"
+	"io"
 	"strings"
 	"testing"
 	"unicode/utf8"
 )
 
 func TestDecode(t *testing.T) {
-	for _, raw := range []string{"aé", "\xef\xbb\xbfaé", "\xff\xfea\x00\xe9\x00", "\xfe\xff\x00a\x00\xe9", "a\x00\xe9\x00", "\x00a\x00\xe9"} {
-		if got, unicode, err := Decode([]byte(raw)); string(got) != "aé" || unicode != (raw != "aé") || err != nil {
-			t.Errorf("Decode(%q) = %q, %v, %v", raw, got, unicode, err)
+	for _, raw := range []string{"aé", "\xef\xbb\xbfaé", "\xff\xfea\x00\xe9\x00", "\xfe\xff\x00a\x00\xe9"} {
+		if got, marked, err := Decode([]byte(raw)); string(got) != "aé" || marked != (raw != "aé") || err != nil {
+			t.Errorf("Decode(%q) = %q, %v, %v", raw, got, marked, err)
 		}
 	}
-	for _, raw := range []string{"\xff\xfea", "\xff\xfe\x00\x00a\x00\x00\x00"} {
+	for _, raw := range []string{"\xff\xfea", "\xff\xfe\x00\x00a\x00\x00\x00", "a\x00\xe9\x00", "\x00a\x00\xe9"} {
 		if _, _, err := Decode([]byte(raw)); err == nil {
 			t.Errorf("Decode(%q) succeeded", raw)
 		}
 	}
 }
 
+func TestANamedEncoding(t *testing.T) {
+	for _, c := range []struct {
+		encoding, raw, want string
+		err                 error
+	}{
+		{"windows-1250", "\xa3\xf3d\x9f", "Łódź", nil},
+		{"cp1252", "\ufeffŁódź", "Łódź", nil},
+		{"utf-16le", "a\x00", "a", nil},
+		{"shift_jis", "a\n\x81\x20", "a\n", ErrOtherEncoding},
+		{"utf-8", "a\xa3b", "a", ErrOtherEncoding},
+	} {
+		e, err := FindEncoding(c.encoding)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := io.ReadAll(NewReader(strings.NewReader(c.raw), e)); string(got) != c.want || !errors.Is(err, c.err) {
+			t.Errorf("%q as %s is %q, %v", c.raw, c.encoding, got, err)
+		}
+	}
+}
+
 var joinedFiles = []struct{ raw, want string }{
-	{"\ufeffa\r\n\ufeffb\r\n", "a|b|"},
-	{"a\n\ufeff\ufeffb\ufeff", "a|b"},
-	{"\ufeffa\r\ufeffb\r\x1a", "a|b|"},
-	{"\xff\xfea\x00\n\x00\xff\xfeb\x00", "a|b"},
-	{"\xff\xfea\x00\n\x00\xfe\xff\x00b\x00\n\x1a", "a|b|"},
+	{"\ufeffa\rb\r\x1a", "a|b|"},
 	{"\xff\xfea\x00\n\x00\x2d\x4e\n\x00", "a|中|"},
-	{"x\n\ufeffa\ufeffb\n", "line 2 has a byte order mark"},
+	{"\ufeffa\r\n\ufeffb\r\n", "line 2 has a byte order mark"},
 	{"\xff\xfea\x00\xff\xfeb\x00", "line 1 has a byte order mark"},
-	{"\xff\xfea\x00\n\x00bob\n", "may be UTF-8"},
-	{"\xfe\xff\x00a\x00\n\ufeffbo\n", "may be UTF-8"},
-	{"\xff\xfea\x00\n\x00bo\n", "odd number of bytes"},
-	{"a\n\xff\xfeb\x00", "different encodings"},
+	{"\xff\xfea\x00\n\x00\xfe\xff\x00b\x00\n", "may be in another encoding"},
+	{"\xff\xfea\x00\n\x00bob\n", "may be in another encoding"},
+	{"\xfe\xff\x00a\x00\n\ufeffbo\n", "may be in another encoding"},
+	{"\xff\xfea\x00\n\x00bo\n", "different encodings"},
+	{"a\n\xff\xfeb\x00", "zero byte"},
+	{"a\x00\n\x00", "UTF-16 without a byte order mark"},
 }
 
 func TestLinesOfJoinedFiles(t *testing.T) {

@@ -11,7 +11,7 @@ func TestFilesOfKeys(t *testing.T) {
 		{"text", "\xef\xbb\xbfa\r\n\r\nb\r\na", "a b"},
 		{"text", "\xff\xfea\x00\r\x00\n\x00b\x00", "a b"},
 		{"text", "a\rb\r", "a b"},
-		{"text", "\ufeffa\r\n\ufeffb\r\n", "a b"},
+		{"text", "\ufeffa\r\n\ufeffb\r\n", "line 2 has a byte order mark"},
 		{"text", "\ufeffa\ufeffb\r\n", "line 1 has a byte order mark"},
 		{"text", `{"id":1,"x":2}`, `{"id":1,"x":2}`},
 		{"text", "key;name\n1;x\n", `has columns that ";" separates`},

@@ -225,7 +225,7 @@ func readPayloads(env command.Env, file, delimiter string) ([][]byte, error) {
 	if err != nil || len(content) == 0 {
 		return nil, javacompat.Throw(javacompat.IllegalArgument, "File does not exist or empty file provided.")
 	}
-	if content, _, err = textfile.Decode(content); err != nil {
+	if content, err = textfile.ToUTF8(content); err != nil {
 		return nil, javacompat.FileError(path, err)
 	}
 	if !utf8.Valid(content) {

@@ -42,7 +42,7 @@ var pemBlock = lazy.Regexp(`-----BEGIN ([A-Z0-9 ]+)-----((?:\s*[^\r\n:]*:[^\r\n]
 
 // pemBlocks calls each for the blocks in b whose label ends in suffix.
 func pemBlocks(b []byte, suffix string, each func(label string, der []byte) error) error {
-	b, _, err := textfile.Decode(b)
+	b, err := textfile.ToUTF8(b)
 	if err != nil {
 		return err
 	}

@@ -46,7 +46,7 @@ var deltaCRL = asn1.ObjectIdentifier{2, 5, 29, 27}
 // parseCRLs reads one list in DER, or several in PEM.
 func parseCRLs(b []byte) (all []*crl, _ error) {
 	encoded := [][]byte{b}
-	if text, _, err := textfile.Decode(b); err == nil && bytes.Contains(text, []byte("-----BEGIN ")) {
+	if text, err := textfile.ToUTF8(b); err == nil && bytes.Contains(text, []byte("-----BEGIN ")) {
 		encoded = nil
 		for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 			if block.Type == "X509 CRL" {
