@@ -2,16 +2,15 @@ package manage
 
 import (
 	"context"
-	"encoding/csv"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/quire-log/quire/internal/base/csvfile"
 	"github.com/quire-log/quire/internal/client"
 )
 
@@ -21,31 +20,25 @@ type CSVRow struct {
 	Cells []string
 }
 
-// ReadCSVRows parses a CSV text with any line endings, and returns the rows that are not empty.
-func ReadCSVRows(text string, separator rune) (rows []CSVRow, err error) {
-	reader := csv.NewReader(strings.NewReader(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text)))
-	reader.Comma = separator
-	reader.FieldsPerRecord = -1
-	reader.TrimLeadingSpace = separator != '\t'
-	for {
-		cells, err := reader.Read()
-		if errors.Is(err, io.EOF) {
-			return rows, nil
-		}
+// ReadCSVRows returns the rows of a CSV text that are not empty.
+func ReadCSVRows(text string, separator rune) (rows []CSVRow, _ error) {
+	reader := csvfile.NewReader(strings.NewReader(text), csvfile.Dialect{Separator: separator, Quote: '"', RowBytesMax: len(text)})
+	for row, err := range reader.All() {
 		if err != nil {
 			return nil, err
 		}
-		for i := range cells {
-			cells[i] = strings.TrimSpace(cells[i])
+		var cells []string
+		for _, cell := range row.Cells {
+			cells = append(cells, strings.TrimSpace(cell.Text))
 		}
 		for len(cells) > 0 && cells[len(cells)-1] == "" {
 			cells = cells[:len(cells)-1]
 		}
 		if len(cells) > 0 {
-			line, _ := reader.FieldPos(0)
-			rows = append(rows, CSVRow{line, cells})
+			rows = append(rows, CSVRow{row.Line, cells})
 		}
 	}
+	return rows, nil
 }
 
 // A ResetRow is an offset that a line of a file asks for.
@@ -57,7 +50,8 @@ type ResetRow struct {
 // ParseResetFile parses the file of `quire group reset`, and returns the rows for one group.
 // Unlike kafka-consumer-groups, it does not substitute defaults for missing cells.
 func ParseResetFile(text, group string) ([]ResetRow, error) {
-	rows, err := ReadCSVRows(text, separatorOf(text))
+	separator, _ := csvfile.FindSeparator(text, csvfile.Dialect{Quote: '"'}) // with the wrong one of two, no row is valid
+	rows, err := ReadCSVRows(text, separator)
 	if err != nil {
 		return nil, err
 	}
@@ -86,29 +80,9 @@ func ParseResetFile(text, group string) ([]ResetRow, error) {
 	return all, nil
 }
 
-// separatorOf guesses the separator of a CSV text: the one that occurs at least twice in the most lines.
-func separatorOf(text string) rune {
-	best, most := ',', 0
-	for _, separator := range ";\t|," { // the comma is last, so it loses a tie: it can also be part of a number
-		n := 0
-		for line := range strings.Lines(text) {
-			if strings.Count(strings.TrimSpace(line), string(separator)) >= 2 {
-				n++
-			}
-		}
-		if n > most {
-			best, most = separator, n
-		}
-	}
-	return best
-}
-
 // columnsOf returns the names of the columns, and the rows below the header. A header may have further columns, in any order.
 // Without a header, the columns are [GROUP,]TOPIC,PARTITION,OFFSET.
 func columnsOf(rows []CSVRow) ([]string, []CSVRow, error) {
-	if len(rows) > 0 && strings.HasPrefix(rows[0].Cells[0], "sep=") { // for Excel
-		rows = rows[1:]
-	}
 	for i, row := range rows {
 		var names []string
 		for _, cell := range row.Cells {
