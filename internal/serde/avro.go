@@ -37,12 +37,16 @@ func compileAvro(sources []source) (codec, error) {
 	if s.baseMemory > outputMax {
 		return nil, errors.New("its smallest value is too large to decode")
 	}
-	text, err := json.Marshal(root.wireSchema(map[*avroType]bool{}))
+	s.wire, err = root.parseWireSchema()
+	return s, err
+}
+
+func (t *avroType) parseWireSchema() (*avro.Schema, error) {
+	text, err := json.Marshal(t.wireSchema(map[*avroType]bool{}))
 	if err != nil {
 		return nil, err
 	}
-	s.wire, err = avro.Parse(string(text))
-	return s, err
+	return avro.Parse(string(text))
 }
 
 func (*avroSchema) format() Format { return Avro }

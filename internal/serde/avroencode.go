@@ -1,37 +1,52 @@
 package serde
 
 import (
-	"cmp"
-	"encoding/base64"
-	"encoding/json"
+	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
-	"maps"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
+
+	"github.com/quire-log/quire/internal/serde/jsontape"
+	"github.com/quire-log/quire/internal/serde/orderedjson"
 )
 
-// An avroConverter converts parsed JSON into the value that the library encodes by the wire schema, in which each union names its
-// branch. It fails rather than drop or change data. It also bounds its work, which is exponential for nested unions. keeps I2
-type avroConverter struct {
+// An avroEncoder writes parsed JSON in Avro's binary encoding. It fails rather than drop or change data.
+// It also bounds its work, which is exponential for nested unions. keeps I2
+//
+// The library's encoder is not used, because building the Go maps that it takes costs several times as much as the encoding.
+type avroEncoder struct {
+	tape      *jsontape.Tape
+	out       []byte
+	path      []pathStep       // to the value that is being written
+	members   []jsontape.Value // a stack, with a value for each field of each record that is being written
+	depth     int
 	stepsLeft int
-	// inDefault is set while a field's default is converted. Defaults use Avro's own JSON encoding,
+	// inDefault is set while a field's default is written. Defaults use Avro's own JSON encoding,
 	// in which each character of a string is one byte, and logical types are ignored.
 	inDefault bool
 }
 
-// bytesPerStep is how many bytes of a long scalar or path count as one step of work.
-const bytesPerStep = 16
+// A pathStep is the name of a field or a map's key, or else the index of an item.
+type pathStep struct {
+	name  string
+	index int // -1 for a name
+}
+
+// absent stands for a member that an object lacks. The root is nobody's member.
+const absent = jsontape.Root
+
+const (
+	// avroStepsFree is the work that any value may take. A longer one may take more.
+	avroStepsFree = 500_000
+	// bytesPerStep is how many bytes of a long scalar or path count as one step of work.
+	bytesPerStep = 16
+)
 
 var errTooManySteps = errors.New(`it takes too long to encode: make it smaller, or name its unions' branches, as in {"NAME":{...}}`)
-
-// spend subtracts steps from the budget, and reports whether the budget was enough.
-func (c *avroConverter) spend(steps int) bool {
-	c.stepsLeft -= steps
-	return c.stepsLeft >= 0
-}
 
 // missingFields is an error that lists the paths of all the fields that a value lacks.
 type missingFields []string
@@ -59,115 +74,201 @@ func (m missingFields) orNil() error {
 	return m
 }
 
+// pooledTextMax bounds the texts whose encoding leaves its memory to the next.
+const pooledTextMax = 64 << 10
+
+var avroEncoders = sync.Pool{New: func() any { return &avroEncoder{tape: new(jsontape.Tape)} }}
+
 func (s *avroSchema) encode(dst, text []byte, _ string) ([]byte, error) {
-	v, err := parseJSON(text)
-	if err != nil {
-		return nil, err
+	out, err := s.root.encode(dst, text, "")
+	if err != nil || s.root.Kind != "bytes" {
+		return out, err
 	}
-	c := avroConverter{stepsLeft: 500_000 + 4*len(text)}
-	v, _, err = c.convert(s.root, v, "")
-	if c.stepsLeft < 0 {
-		return nil, errTooManySteps
-	}
-	if err != nil {
-		return nil, err
-	}
-	// Confluent's deserializers expect a top-level bytes value without its length.
-	if raw, ok := v.([]byte); ok && s.root.Kind == "bytes" {
-		return append(dst, raw...), nil
-	}
-	dst, err = s.wire.AppendEncode(dst, v)
-	return dst, rootCause(err)
+	_, lengthBytes := binary.Varint(out[len(dst):]) // Confluent's deserializers expect a top-level bytes value without its length
+	return slices.Delete(out, len(dst), len(dst)+lengthBytes), nil
 }
 
-func pathTo(at, name string) string { return strings.TrimPrefix(at+"."+name, ".") }
+// encode appends a JSON text as a value of the type. at is the path to that value, for errors.
+func (t *avroType) encode(dst, text []byte, at string) ([]byte, error) {
+	e := avroEncoders.Get().(*avroEncoder)
+	defer e.release(len(text))
+	if err := e.tape.Parse(text); err != nil {
+		return nil, fmt.Errorf("it is not JSON: %w", err)
+	}
+	if e.out, e.stepsLeft = dst, avroStepsFree+4*len(text); at != "" {
+		e.enter(at, -1)
+	}
+	err := e.value(t, jsontape.Root)
+	switch {
+	case e.stepsLeft < 0:
+		return nil, errTooManySteps
+	case err != nil:
+		return nil, err
+	}
+	return e.out, nil
+}
 
-func describePath(at string) string {
-	if at == "" {
+func (e *avroEncoder) release(textBytes int) {
+	if textBytes <= pooledTextMax {
+		e.tape.Forget()
+		e.out, e.path = nil, e.path[:0]
+		avroEncoders.Put(e)
+	}
+}
+
+// pathText returns the path to the value that is being written, for an error.
+func (e *avroEncoder) pathText() string {
+	var steps []string
+	for _, step := range e.path {
+		if step.index >= 0 {
+			step.name = strconv.Itoa(step.index)
+		}
+		steps = append(steps, step.name)
+	}
+	text := strings.Join(steps, ".")
+	e.stepsLeft -= len(text) / bytesPerStep
+	return text
+}
+
+func (e *avroEncoder) describePath() string {
+	if len(e.path) == 0 {
 		return "the value"
 	}
-	return "field " + at
+	return "field " + e.pathText()
 }
 
-// convert converts v to the type t. rounded reports that v is a number that t cannot hold exactly. at is the path to v, for errors.
-func (c *avroConverter) convert(t *avroType, v any, at string) (_ any, rounded bool, err error) {
-	if !c.spend(1 + len(at)/(4*bytesPerStep)) {
-		return nil, false, errTooManySteps
+func (e *avroEncoder) enter(name string, index int) { e.path = append(e.path, pathStep{name, index}) }
+func (e *avroEncoder) leave()                       { e.path = e.path[:len(e.path)-1] }
+
+func (e *avroEncoder) writeLong(n int64) { e.out = binary.AppendVarint(e.out, n) }
+
+func (e *avroEncoder) writeBytes(b []byte) {
+	e.writeLong(int64(len(b)))
+	e.out = append(e.out, b...)
+}
+
+// value writes v as the type t. After an error, it may have written a part.
+func (e *avroEncoder) value(t *avroType, v jsontape.Value) (err error) {
+	if e.stepsLeft--; e.stepsLeft < 0 {
+		return errTooManySteps
 	}
-	var missing missingFields
-	items, isArray := v.([]any)
-	members, isObject := v.(map[string]any)
-	switch {
+	e.depth++
+	switch kind := e.tape.Kind(v); {
+	case e.depth > avroDepthMax:
+		err = errDeepValue
 	case t.Kind == "union":
-		v, err = c.convertUnion(t, v, at)
-		return v, false, err
-	case t.Kind == "array" && isArray:
-		converted := make([]any, len(items))
-		for i, item := range items {
-			converted[i], _, err = c.convert(t.item, item, pathTo(at, strconv.Itoa(i)))
-			if missing.collect(err) != nil {
-				return nil, false, err
-			}
+		err = e.union(t, v)
+	case t.Kind == "array" && kind == orderedjson.Array:
+		err = e.array(t, v)
+	case t.Kind == "map" && kind == orderedjson.Object:
+		err = e.entries(t, v)
+	case t.Kind == "record" && kind == orderedjson.Object:
+		err = e.record(t, v)
+	default:
+		if err = e.scalar(t, v); err != nil {
+			err = fmt.Errorf("%s: %w", e.describePath(), err)
 		}
-		return converted, false, missing.orNil()
-	case t.Kind == "map" && isObject:
-		converted := map[string]any{}
-		for _, key := range slices.Sorted(maps.Keys(members)) {
-			converted[key], _, err = c.convert(t.item, members[key], pathTo(at, key))
-			if missing.collect(err) != nil {
-				return nil, false, err
-			}
-		}
-		return converted, false, missing.orNil()
-	case t.Kind == "record" && isObject:
-		v, err = c.convertRecord(t, members, at)
-		return v, false, err
 	}
-	if v, rounded, err = c.convertScalar(t, v); err != nil {
-		err = fmt.Errorf("%s: %w", describePath(at), err)
-	}
-	return v, rounded, err
+	e.depth--
+	return err
 }
 
-// convertRecord converts a JSON object to a record. A missing field gets its default, and an unknown member is an error.
-func (c *avroConverter) convertRecord(t *avroType, members map[string]any, at string) (_ any, err error) {
-	converted := map[string]any{}
-	unknown := maps.Clone(members)
-	c.stepsLeft -= len(members) / bytesPerStep
+func (e *avroEncoder) array(t *avroType, v jsontape.Value) error {
+	if n := e.tape.Len(v); n > 0 {
+		e.writeLong(int64(n))
+	}
 	var missing missingFields
-	for _, field := range t.fields {
-		path := pathTo(at, field.name)
-		if member, given := members[field.name]; given {
-			delete(unknown, field.name)
-			converted[field.tag], _, err = c.convert(field.typ, member, path)
-		} else {
-			converted[field.tag], err = c.convertDefault(field, path)
-		}
+	for i, item := range e.tape.Parts(v) {
+		e.enter("", i)
+		err := e.value(t.item, item)
+		e.leave()
 		if missing.collect(err) != nil {
-			return nil, err
+			return err
 		}
 	}
-	if len(unknown) > 0 {
-		return nil, fmt.Errorf("%s has no field %q", t.Name, slices.Min(slices.Collect(maps.Keys(unknown))))
-	}
-	return converted, missing.orNil()
+	e.writeLong(0)
+	return missing.orNil()
 }
 
-// convertDefault converts a field's default. If there is none, or it is not of the field's type, the field is reported as missing.
-func (c *avroConverter) convertDefault(field avroField, at string) (any, error) {
-	if !c.spend(1 + len(at)/bytesPerStep) {
-		return nil, errTooManySteps
+func (e *avroEncoder) nameOf(member jsontape.Value) []byte {
+	return e.tape.Text(jsontape.NameOf(member))
+}
+
+// entries writes a map in the order of its keys, so that equal record keys have equal bytes.
+func (e *avroEncoder) entries(t *avroType, v jsontape.Value) error {
+	var members []jsontape.Value
+	for _, member := range e.tape.Parts(v) {
+		members = append(members, member)
+		e.stepsLeft -= len(e.nameOf(member)) / bytesPerStep
 	}
-	if !field.hasDefault {
-		return nil, missingFields{at}
+	e.stepsLeft -= (len(members) + e.tape.HiddenMembers(v)) / bytesPerStep
+	slices.SortFunc(members, func(a, b jsontape.Value) int { return bytes.Compare(e.nameOf(a), e.nameOf(b)) })
+	if len(members) > 0 {
+		e.writeLong(int64(len(members)))
 	}
-	defer func(before bool) { c.inDefault = before }(c.inDefault)
-	c.inDefault = true
-	v, _, err := c.convert(field.typ, field.defaultValue, at)
+	var missing missingFields
+	for _, member := range members {
+		e.writeBytes(e.nameOf(member))
+		e.enter(string(e.nameOf(member)), -1)
+		err := e.value(t.item, member)
+		e.leave()
+		if missing.collect(err) != nil {
+			return err
+		}
+	}
+	e.writeLong(0)
+	return missing.orNil()
+}
+
+// record writes a JSON object as a record. A missing field gets its default, and an unknown member is an error.
+func (e *avroEncoder) record(t *avroType, v jsontape.Value) error {
+	first := len(e.members)
+	e.members = append(e.members, make([]jsontape.Value, len(t.fields))...)
+	defer func() { e.members = e.members[:first] }()
+	e.stepsLeft -= (len(t.fields) + e.tape.Len(v) + e.tape.HiddenMembers(v)) / bytesPerStep
+	unknown := absent
+	for _, member := range e.tape.Parts(v) {
+		name := e.nameOf(member)
+		e.stepsLeft -= len(name) / (4 * bytesPerStep)
+		if i, isField := t.fieldIndexes[string(name)]; isField {
+			e.members[first+i] = member
+		} else if unknown == absent {
+			unknown = member
+		}
+	}
+	var missing missingFields
+	for i := range t.fields {
+		if err := missing.collect(e.field(&t.fields[i], e.members[first+i])); err != nil {
+			return err
+		}
+	}
+	if unknown != absent {
+		return fmt.Errorf("%s has no field %.200q", t.Name, e.nameOf(unknown))
+	}
+	return missing.orNil()
+}
+
+// field writes a member, or else the field's default. If there is none, or it is not of the field's type, the field is missing.
+func (e *avroEncoder) field(f *avroField, member jsontape.Value) error {
+	e.enter(f.name, -1)
+	defer e.leave()
+	if member != absent {
+		return e.value(f.typ, member)
+	}
+	if e.stepsLeft--; e.stepsLeft < 0 {
+		return errTooManySteps
+	}
+	if f.defaultValue == nil {
+		return missingFields{e.pathText()}
+	}
+	tape, inDefault := e.tape, e.inDefault
+	e.tape, e.inDefault = f.defaultValue, true
+	err := e.value(f.typ, jsontape.Root)
+	e.tape, e.inDefault = tape, inDefault
 	if err != nil {
-		return nil, missingFields{at + " (whose default is not of its type)"}
+		return missingFields{e.pathText() + " (whose default is not of its type)"}
 	}
-	return v, nil
+	return nil
 }
 
 // isNamedBy reports whether {"NAME":VALUE} chooses this branch of a union.
@@ -175,158 +276,74 @@ func (t *avroType) isNamedBy(name string) bool {
 	return strings.HasSuffix("."+t.Name, "."+name) || name == t.Kind+"."+t.logical
 }
 
-// convertUnion chooses a branch of a union for v. It prefers the branch that v names, as in {"NAME":VALUE}. Next comes the first
+// branch writes v as one branch of a union, or nothing.
+func (e *avroEncoder) branch(union *avroType, i int, v jsontape.Value) error {
+	start := len(e.out)
+	e.writeLong(int64(i))
+	err := e.value(union.branches[i], v)
+	if err != nil {
+		e.out = e.out[:start]
+	}
+	return err
+}
+
+// union chooses a branch for v. It prefers the branch that v names, as in {"NAME":VALUE}. Next comes the first
 // branch that holds v exactly, and last the branch that rounds v least. A default takes the first branch that accepts it.
-func (c *avroConverter) convertUnion(union *avroType, v any, at string) (chosen any, failure error) {
-	var candidates []*avroType
-	members, _ := v.(map[string]any)
-	mayNameBranch := len(members) == 1 && !c.inDefault
-	_, isString := v.(string)
-	for _, t := range union.branches {
-		for name, member := range members {
-			if !mayNameBranch || !t.isNamedBy(name) {
-				break
-			}
-			converted, _, err := c.convert(t, member, at)
-			if err == nil {
-				return map[string]any{t.tag: converted}, nil
-			}
-			failure = err
-		}
-		switch {
-		case t.Kind == "null" && v == nil:
-			return nil, nil
-		case t.Kind == "string" && isString && !c.inDefault: // a JSON string is more likely a string than bytes or an enum symbol
-			candidates = slices.Insert(candidates, 0, t)
-		case t.Kind != "null":
-			candidates = append(candidates, t)
+func (e *avroEncoder) union(union *avroType, v jsontape.Value) (failure error) {
+	kind := e.tape.Kind(v)
+	e.stepsLeft -= len(union.branches) / bytesPerStep
+	for i, t := range union.branches {
+		isString := t.Kind == "string" && kind == orderedjson.String && !e.inDefault // more likely than bytes or an enum symbol
+		if isString || (t.Kind == "null" && kind == orderedjson.Null) {
+			return e.branch(union, i, v)
 		}
 	}
-	for _, t := range candidates {
-		converted, rounded, err := c.convert(t, v, at)
+	if kind == orderedjson.Object && e.tape.Len(v) == 1 && !e.inDefault {
+		var written bool
+		if written, failure = e.namedBranch(union, v); written {
+			return nil
+		}
+	}
+	rounding := -1
+	for i, t := range union.branches {
+		isLast := i == len(union.branches)-1
 		switch {
-		case err != nil:
-			if failure == nil {
+		case t.Kind == "null":
+		case (!isLast || rounding >= 0) && !e.inDefault && e.rounds(t, v):
+			if rounding < 0 || t.Kind == "double" {
+				rounding = i
+			}
+		default:
+			if err := e.branch(union, i, v); err == nil {
+				return nil
+			} else if failure == nil {
 				failure = err
 			}
-		case !rounded || c.inDefault:
-			return map[string]any{t.tag: converted}, nil
-		case chosen == nil || t.Kind == "double":
-			chosen = map[string]any{t.tag: converted}
 		}
 	}
-	if chosen != nil {
-		return chosen, nil
+	switch {
+	case rounding >= 0:
+		return e.branch(union, rounding, v)
+	case failure == nil:
+		return fmt.Errorf("%s must be null", e.describePath())
 	}
-	if failure == nil {
-		failure = fmt.Errorf("%s must be null", describePath(at))
-	}
-	return nil, failure
+	return failure
 }
 
-// convertScalar converts a value of a primitive, enum or fixed type. It is the inverse of avroType.appendJSON.
-func (c *avroConverter) convertScalar(t *avroType, v any) (_ any, rounded bool, err error) {
-	if t.logical != "" && !c.inDefault {
-		if v, err = t.fromLogical(v); err != nil {
-			return nil, false, err
-		}
-	}
-	text, isText := v.(string)
-	number, isNumber := v.(json.Number)
-	_, isBool := v.(bool)
-	c.stepsLeft -= (len(text) + len(number) + len(t.Symbols)) / bytesPerStep
-	switch t.Kind {
-	case "null", "boolean", "string":
-		if (t.Kind == "null" && v == nil) || (t.Kind == "boolean" && isBool) || (t.Kind == "string" && isText) {
-			return v, false, nil
-		}
-	case "enum":
-		if i := slices.Index(t.Symbols, text); isText && i >= 0 {
-			return symbolPrefix + strconv.Itoa(i), false, nil
-		}
-		return nil, false, fmt.Errorf("expected one of %s", strings.Join(t.Symbols[:min(len(t.Symbols), 20)], ", "))
-	case "int", "long":
-		if isNumber {
-			v, err = integerOf(number, t.Kind)
-			return v, false, err
-		}
-	case "float", "double":
-		// A string is accepted for NaN and the infinities, which JSON lacks, and for any number in a default.
-		x, err := strconv.ParseFloat(text, 64)
-		isNumberText := err == nil && (c.inDefault || math.IsNaN(x) || math.IsInf(x, 0))
-		if isNumber || isNumberText {
-			return floatOf(cmp.Or(string(number), text), t.Kind)
-		}
-	case "bytes", "fixed":
-		b, err := c.convertBytes(v)
-		if err == nil && t.Kind == "fixed" && len(b) != t.Size {
-			err = fmt.Errorf("expected %d bytes, got %d", t.Size, len(b))
-		}
-		return b, false, err
-	}
-	return nil, false, fmt.Errorf("it is not of the type %s", cmp.Or(t.logical, t.Name))
-}
-
-func integerOf(number json.Number, kind string) (any, error) {
-	n, err := strconv.ParseInt(string(number), 10, 64)
-	if err != nil { // it may still be an integer, written as 1.0 or 1e3
-		exact, err := exactNumber(number)
-		if err != nil || !exact.IsInt() || !exact.Num().IsInt64() {
-			return nil, fmt.Errorf("%.40s is not of the type %s", number, kind)
-		}
-		n = exact.Num().Int64()
-	}
-	if kind == "long" {
-		return n, nil
-	}
-	if n != int64(int32(n)) {
-		return nil, fmt.Errorf("%d is too large for an int", n)
-	}
-	return int32(n), nil
-}
-
-// floatOf parses a number as an Avro float or double, and reports whether that has rounded it.
-func floatOf(text, kind string) (_ any, rounded bool, _ error) {
-	bits := 64
-	if kind == "float" {
-		bits = 32
-	}
-	x, err := strconv.ParseFloat(text, bits)
-	if err != nil {
-		return nil, false, fmt.Errorf("%.40s is too large for a %s", text, kind)
-	}
-	if math.IsNaN(x) {
-		x = math.Float64frombits(0x7ff8 << 48) // the NaN that Java and Python write; Go's has other bits
-	}
-	order, _ := compareNumbers(string(appendFloat(nil, x, bits)), text)
-	if bits == 32 {
-		return float32(x), order != 0, nil
-	}
-	return x, order != 0, nil
-}
-
-// convertBytes accepts a string, an object {"base64":"..."}, or the bytes that fromLogical has returned.
-func (c *avroConverter) convertBytes(v any) ([]byte, error) {
-	switch v := v.(type) {
-	case []byte:
-		return v, nil
-	case map[string]any:
-		if text, ok := v["base64"].(string); ok && len(v) == 1 {
-			c.stepsLeft -= len(text) / bytesPerStep
-			return base64.StdEncoding.DecodeString(text)
-		}
-	case string:
-		if !c.inDefault {
-			return []byte(v), nil
-		}
-		b := []byte{}
-		for _, r := range v {
-			if r > math.MaxUint8 {
-				return nil, fmt.Errorf("%q is not a byte", r)
+// namedBranch writes the only member of an object, if its name is that of a branch.
+func (e *avroEncoder) namedBranch(union *avroType, object jsontape.Value) (written bool, failure error) {
+	e.stepsLeft -= e.tape.HiddenMembers(object) / bytesPerStep
+	for _, member := range e.tape.Parts(object) {
+		name := string(e.nameOf(member))
+		e.stepsLeft -= len(name) / bytesPerStep
+		for i, t := range union.branches {
+			if !t.isNamedBy(name) {
+				continue
 			}
-			b = append(b, byte(r))
+			if failure = e.branch(union, i, member); failure == nil {
+				return true, nil
+			}
 		}
-		return b, nil
 	}
-	return nil, errors.New(`expected a string, or {"base64":"..."}`)
+	return false, failure
 }

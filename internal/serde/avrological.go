@@ -2,11 +2,11 @@ package serde
 
 import (
 	"encoding/binary"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"math/big"
+	"math/bits"
 	"strconv"
 	"strings"
 	"time"
@@ -25,6 +25,8 @@ const (
 	localLayout = "2006-01-02T15:04:05.999999999"
 	// digitsMax bounds a decimal's digits and its scale. Without a bound, a few bytes of scale could expand to very many digits.
 	digitsMax = 1000
+	// firstSecond and lastSecond bound the years 1 to 9999.
+	firstSecond, lastSecond = -62135596800, 253402300799
 )
 
 var avroTimeTypes = map[string]avroTimeType{
@@ -41,7 +43,6 @@ var avroTimeTypes = map[string]avroTimeType{
 
 // format returns the text for a count of n units. It reports false for a time outside a day, or a year outside 1 to 9999.
 func (c avroTimeType) format(n int64) (string, bool) {
-	const firstSecond, lastSecond = -62135596800, 253402300799
 	if c.layout == "" {
 		return (time.Duration(n) * c.unit).String(), n >= 0 && n <= int64(day/c.unit)
 	}
@@ -55,9 +56,27 @@ func (c avroTimeType) format(n int64) (string, bool) {
 }
 
 // parse is the inverse of format. It refuses a time that is more precise than the unit.
-func (c avroTimeType) parse(text string) (json.Number, error) {
-	example, _ := c.format(0)
-	nanos := new(big.Int)
+func (c avroTimeType) parse(text string) (int64, error) {
+	at, err := c.parseTime(text)
+	if err != nil {
+		return 0, err
+	}
+	const secondsPerDay = int64(day / time.Second)
+	seconds, nanos := at.Unix(), int64(at.Nanosecond())
+	if nanos%int64(c.unit) != 0 || (c.unit == day && seconds%secondsPerDay != 0) {
+		return 0, fmt.Errorf("%.40q is more precise than the type, which counts in steps of %v", text, c.unit)
+	}
+	if c.unit == day {
+		return seconds / secondsPerDay, nil
+	}
+	if c.unit == time.Nanosecond && !time.Unix(0, at.UnixNano()).Equal(at) {
+		return 0, fmt.Errorf("%.40q in nanoseconds is not of the type long", text)
+	}
+	return seconds*int64(time.Second/c.unit) + nanos/int64(c.unit), nil
+}
+
+// parseTime returns a time of day as one on the first day of 1970.
+func (c avroTimeType) parseTime(text string) (time.Time, error) {
 	if c.layout == "" {
 		since, err := time.ParseDuration(text)
 		if clock, clockErr := time.Parse(time.TimeOnly, text); clockErr == nil {
@@ -65,24 +84,18 @@ func (c avroTimeType) parse(text string) (json.Number, error) {
 			err = nil
 		}
 		if err != nil || since < 0 || since > day {
-			return "", fmt.Errorf("%.40q is not a time of day: write it like 12:34:56", text)
+			return time.Time{}, fmt.Errorf("%.40q is not a time of day: write it like 12:34:56", text)
 		}
-		nanos.SetInt64(int64(since))
-	} else {
-		at, err := time.Parse(c.layout, text)
-		if err != nil && strings.HasSuffix(text, "Z") {
-			at, err = time.Parse(time.RFC3339Nano, text)
-		}
-		if err != nil {
-			return "", fmt.Errorf("%.40q is not a time of this type: write it like %s", text, example)
-		}
-		nanos.Mul(big.NewInt(at.Unix()), big.NewInt(int64(time.Second))).Add(nanos, big.NewInt(int64(at.Nanosecond())))
+		return time.Unix(0, int64(since)), nil
 	}
-	n, rest := new(big.Int).QuoRem(nanos, big.NewInt(int64(c.unit)), new(big.Int))
-	if rest.Sign() != 0 {
-		return "", fmt.Errorf("%.40q is more precise than the type, which counts in steps of %v", text, c.unit)
+	at, err := time.Parse(c.layout, text)
+	if err != nil && strings.HasSuffix(text, "Z") {
+		at, err = time.Parse(time.RFC3339Nano, text)
 	}
-	return json.Number(n.String()), nil
+	if err != nil {
+		return at, fmt.Errorf("%.40q is not a time of this type: write it like %s", text, time.Unix(0, 0).UTC().Format(c.layout))
+	}
+	return at, nil
 }
 
 var durationParts = []string{"months", "days", "milliseconds"}
@@ -152,42 +165,55 @@ func uuidText(b []byte) string {
 
 var uuidPattern = lazy.Regexp(`^[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}$`)
 
-// fromLogical is the inverse of appendLogical. A value that already has the form of the underlying type is returned unchanged.
-func (t *avroType) fromLogical(v any) (any, error) {
-	text, isText := v.(string)
-	number, isNumber := v.(json.Number)
-	members, isObject := v.(map[string]any)
-	timeType, isTime := avroTimeTypes[t.logical]
-	isDecimal := strings.HasSuffix(t.logical, "decimal")
-	switch {
-	case isTime && isText:
-		return timeType.parse(text)
-	case isDecimal && isText:
-		return t.decimalBytes(json.Number(text))
-	case isDecimal && isNumber:
-		return t.decimalBytes(number)
-	case t.logical == "uuid" && isText:
-		if !uuidPattern().MatchString(text) {
-			return nil, fmt.Errorf("%.40q is not a UUID", text)
+func (t *avroType) isDecimal() bool { return t.logical == "decimal" || t.logical == "big-decimal" }
+
+// durationBytes is the inverse of appendLogicalBytes for a duration.
+func durationBytes(object []byte) (b []byte, _ error) {
+	var members map[string]*uint32
+	err := json.Unmarshal(object, &members)
+	for _, name := range durationParts {
+		if err != nil || len(members) != len(durationParts) || members[name] == nil {
+			return nil, errors.New(`write a duration like {"months":0,"days":1,"milliseconds":0}`)
 		}
-		return hex.DecodeString(strings.ReplaceAll(text, "-", ""))
-	case t.logical == "duration" && isObject && members["base64"] == nil:
-		var b []byte
-		for _, name := range durationParts {
-			part, _ := members[name].(json.Number)
-			n, err := strconv.ParseUint(string(part), 10, 32)
-			if err != nil || len(members) != len(durationParts) {
-				return nil, errors.New(`write a duration like {"months":0,"days":1,"milliseconds":0}`)
-			}
-			b = binary.LittleEndian.AppendUint32(b, uint32(n))
-		}
-		return b, nil
+		b = binary.LittleEndian.AppendUint32(b, *members[name])
 	}
-	return v, nil
+	return b, nil
+}
+
+// smallDecimalBytes is decimalBytes without big numbers, for a decimal of a few digits that fits. Otherwise it returns nil.
+func (t *avroType) smallDecimalBytes(number string) []byte {
+	const int64Bytes, int64Digits = 8, 18
+	unsigned, isNegative := strings.CutPrefix(number, "-")
+	whole, fraction, hasPoint := strings.Cut(unsigned, ".")
+	isComplete := whole != "" && hasPoint == (fraction != "")
+	fits := len(fraction) <= t.scale && len(whole)+t.scale <= min(t.precision, int64Digits) && t.Size <= int64Bytes
+	if t.logical != "decimal" || !isComplete || !fits {
+		return nil
+	}
+	magnitude, err := strconv.ParseUint(whole+fraction, 10, 64)
+	if err != nil {
+		return nil
+	}
+	n := int64(magnitude)
+	for range t.scale - len(fraction) {
+		n *= 10
+	}
+	if isNegative {
+		n = -n
+	}
+	size := max(t.Size, bits.Len64(uint64(max(n, ^n)))/8+1)
+	return binary.BigEndian.AppendUint64(nil, uint64(n))[int64Bytes-size:]
 }
 
 // decimalBytes encodes a number as a decimal or a big-decimal. It refuses a number that the type would round.
 func (t *avroType) decimalBytes(number json.Number) ([]byte, error) {
+	if small := t.smallDecimalBytes(string(number)); small != nil {
+		return small, nil
+	}
+	return t.bigDecimalBytes(number)
+}
+
+func (t *avroType) bigDecimalBytes(number json.Number) ([]byte, error) {
 	exact, err := exactNumber(number)
 	if err != nil {
 		return nil, err

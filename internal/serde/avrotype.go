@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/quire-log/quire/internal/serde/avroschema"
+	"github.com/quire-log/quire/internal/serde/jsontape"
 	"github.com/quire-log/quire/internal/serde/schema"
 )
 
@@ -16,6 +17,7 @@ type avroType struct {
 	logical          string // the logical type; "" if there is none, or it is invalid for the kind
 	precision, scale int
 	fields           []avroField
+	fieldIndexes     map[string]int
 	item             *avroType
 	branches         []*avroType
 }
@@ -24,8 +26,7 @@ type avroField struct {
 	name         string
 	tag          string // its name in the wire schema
 	typ          *avroType
-	defaultValue any // not checked against the field's type
-	hasDefault   bool
+	defaultValue *jsontape.Tape // nil if there is none; not checked against the field's type
 }
 
 // parseAvro returns the type of the last source. Like Confluent's deserializer, it does not check names and defaults.
@@ -60,10 +61,13 @@ func (types avroTypes) prepare(parsed *avroschema.Type, depth int) (_ *avroType,
 	if logical := t.Logical(); t.Kind != "string" { // a UUID in a string needs no conversion
 		t.logical, t.precision, t.scale = logical.Name, logical.Precision, logical.Scale
 	}
+	t.fieldIndexes = make(map[string]int, len(t.Fields))
 	for i, f := range t.Fields {
-		field := avroField{name: f.Name, tag: "f" + strconv.Itoa(i), hasDefault: f.Default != nil}
-		if field.hasDefault {
-			if field.defaultValue, err = parseJSON(f.Default.Append(nil)); err != nil {
+		field := avroField{name: f.Name, tag: "f" + strconv.Itoa(i)}
+		t.fieldIndexes[f.Name] = i
+		if f.Default != nil {
+			field.defaultValue = new(jsontape.Tape)
+			if err := field.defaultValue.Parse(f.Default.Append(nil)); err != nil {
 				return nil, err
 			}
 		}

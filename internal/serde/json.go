@@ -1,7 +1,6 @@
 package serde
 
 import (
-	"bytes"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
@@ -63,17 +62,6 @@ func appendFloat(dst []byte, f float64, bits int) []byte {
 		return strconv.AppendFloat(dst, f, 'e', -1, bits)
 	}
 	return strconv.AppendFloat(dst, f, 'f', -1, bits)
-}
-
-// parseJSON parses a text that holds exactly one JSON value. Numbers become json.Number, so they are not rounded.
-func parseJSON(text []byte) (v any, _ error) {
-	if err := json.Unmarshal(text, new(json.RawMessage)); err != nil {
-		return nil, fmt.Errorf("it is not JSON: %w", err)
-	}
-	d := json.NewDecoder(bytes.NewReader(text))
-	d.UseNumber()
-	err := d.Decode(&v)
-	return v, err
 }
 
 // appendComma appends a comma, unless dst ends with the opening bracket of an array or an object.

@@ -3,6 +3,7 @@ package serde
 import (
 	"encoding/json"
 	"fmt"
+	"sync"
 
 	"github.com/tidwall/gjson"
 	"google.golang.org/protobuf/encoding/protojson"
@@ -23,6 +24,27 @@ type protobufSchema struct {
 	// redefined is a well-known type that the schema declares with other fields, or "". The library's JSON parser knows such a type
 	// only by its name, and would panic or fill the wrong fields.
 	redefined protoreflect.FullName
+	// targets has the *encodeTarget of each message's name that has been encoded.
+	targets sync.Map
+}
+
+// An encodeTarget is a message, with what encoding needs for each record.
+type encodeTarget struct {
+	indexedMessage
+	flat *flatMessage
+}
+
+func (s *protobufSchema) target(message string) (*encodeTarget, error) {
+	if known, ok := s.targets.Load(message); ok {
+		return known.(*encodeTarget), nil
+	}
+	found, err := s.findMessage(message)
+	if err != nil {
+		return nil, err
+	}
+	target := &encodeTarget{found, newFlatMessage(found.descriptor)}
+	s.targets.Store(message, target)
+	return target, nil
 }
 
 // findRedefined sets redefined from the messages of a file and of its imports.
@@ -101,12 +123,16 @@ func (s *protobufSchema) decodeAs(
 }
 
 func (s *protobufSchema) encode(dst, text []byte, message string) ([]byte, error) {
-	found, err := s.findMessage(message)
+	found, err := s.target(message)
 	if err != nil {
 		return nil, err
 	}
 	if s.redefined != "" {
 		return nil, fmt.Errorf("the schema declares its own %s, whose fields do not fit that type's JSON form", s.redefined)
+	}
+	dst = appendIndexes(dst, found.indexes)
+	if out, ok := found.flat.encode(dst, text); ok {
+		return out, nil
 	}
 	m := dynamicpb.NewMessage(found.descriptor)
 	parser := protojson.UnmarshalOptions{Resolver: s.types, RecursionLimit: nestingMax}
@@ -119,7 +145,7 @@ func (s *protobufSchema) encode(dst, text []byte, message string) ([]byte, error
 		}
 		return nil, err
 	}
-	return proto.MarshalOptions{Deterministic: true}.MarshalAppend(appendIndexes(dst, found.indexes), m)
+	return proto.MarshalOptions{Deterministic: true}.MarshalAppend(dst, m)
 }
 
 // invalidField returns the first member of a JSON object that does not fit a message, or "". The parser often names only a column.

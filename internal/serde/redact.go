@@ -27,6 +27,8 @@ type edit struct {
 	drops   bool
 	value   string // the replacement, as the user wrote it
 	matched bool   // some value has had the field
+
+	avroValues map[avroField]any // the replacement, by the type and the default of a field
 }
 
 var (

@@ -2,7 +2,6 @@ package serde
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/twmb/avro"
 )
@@ -84,24 +83,46 @@ func (x *Redaction) editAvroObject(t *avroType, members map[string]any, e *edit,
 	return nil
 }
 
-// avroReplacement returns the new value of a field. A record has all its fields, so a dropped one is null, or else has its default.
+// avroReplacement returns the library's form of the new value of a field. It builds that once for each field.
 func (e *edit) avroReplacement(f avroField) (v any, err error) {
-	c, at := avroConverter{stepsLeft: 500_000}, pathText(e.path)
-	if e.drops {
-		if slices.ContainsFunc(f.typ.branches, func(t *avroType) bool { return t.Kind == "null" }) || f.typ.Kind == "null" {
-			return nil, nil
-		}
-		if v, err = c.convertDefault(f, at); err != nil {
-			return nil, fmt.Errorf("its Avro schema requires field %s, without a default: give it a value with --set %[1]s=VALUE", at)
-		}
+	key := avroField{typ: f.typ, defaultValue: f.defaultValue}
+	if v, known := e.avroValues[key]; known {
 		return v, nil
 	}
-	for _, asString := range []bool{false, true} {
-		if v, err = parseJSON(e.replacement(asString)); err != nil {
-			return nil, err
+	encoded, err := e.encodeReplacement(f)
+	if err != nil {
+		return nil, err
+	}
+	wire, err := f.typ.parseWireSchema()
+	if err != nil {
+		return nil, err
+	}
+	if _, err := wire.Decode(encoded, &v, avro.TaggedUnions()); err != nil {
+		return nil, rootCause(err)
+	}
+	if e.avroValues == nil || len(e.avroValues) == cacheSize {
+		e.avroValues = map[avroField]any{}
+	}
+	e.avroValues[key] = v
+	return v, nil
+}
+
+// encodeReplacement encodes the new value of a field. A record has all its fields, so a dropped one is null, or else has its default.
+func (e *edit) encodeReplacement(f avroField) (encoded []byte, err error) {
+	at := pathText(e.path)
+	if e.drops {
+		if encoded, err = f.typ.encode(nil, []byte("null"), at); err == nil {
+			return encoded, nil
 		}
-		if v, _, err = c.convert(f.typ, v, at); err == nil {
-			return v, nil
+		encoder := avroEncoder{stepsLeft: avroStepsFree}
+		if encoder.field(&f, absent) != nil {
+			return nil, fmt.Errorf("its Avro schema requires field %s, without a default: give it a value with --set %[1]s=VALUE", at)
+		}
+		return encoder.out, nil
+	}
+	for _, asString := range []bool{false, true} {
+		if encoded, err = f.typ.encode(nil, e.replacement(asString), at); err == nil {
+			return encoded, nil
 		}
 	}
 	return nil, fmt.Errorf("the changed value does not fit its schema: %w", err)

@@ -57,7 +57,7 @@ type codec interface {
 	// encode appends the payload for a JSON text. message names a message of a Protobuf schema; "" means the first.
 	encode(dst, text []byte, message string) ([]byte, error)
 	template(message string) ([]byte, error)
-	columns(message string) (Columns, error)
+	column(message string) (Column, error)
 }
 
 // A loadedSchema is a compiled schema with its texts. The schema's own text is the last source, after those of its references.
@@ -286,7 +286,8 @@ func (e *Encoder) Encode(text []byte) ([]byte, error) {
 	if !utf8.Valid(text) { // the JSON parsers would silently replace the invalid bytes
 		return nil, errors.New("it is not UTF-8: convert it, for example with iconv")
 	}
-	out, err := e.codec.encode(binary.BigEndian.AppendUint32([]byte{0}, uint32(e.ID)), text, e.message)
+	prefix := binary.BigEndian.AppendUint32(make([]byte, 1, idPrefixBytes+len(text)), uint32(e.ID))
+	out, err := e.codec.encode(prefix, text, e.message)
 	if err != nil {
 		const listMax = 2000 // the message may list missing fields
 		return nil, shortenTo(listMax, fmt.Errorf("it does not fit schema %d: %w", e.ID, err))

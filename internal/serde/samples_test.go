@@ -3,6 +3,7 @@ package serde
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"net/http"
 	"net/http/httptest"
@@ -128,4 +129,15 @@ func countParts(v any) int {
 	items, _ := v.([]any)
 	members, _ := v.(map[string]any)
 	return len(items) + len(members)
+}
+
+// parseJSON parses a text that holds exactly one JSON value. Numbers become json.Number, so they are not rounded.
+func parseJSON(text []byte) (v any, _ error) {
+	if err := json.Unmarshal(text, new(json.RawMessage)); err != nil {
+		return nil, fmt.Errorf("it is not JSON: %w", err)
+	}
+	d := json.NewDecoder(bytes.NewReader(text))
+	d.UseNumber()
+	err := d.Decode(&v)
+	return v, err
 }

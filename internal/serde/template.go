@@ -46,7 +46,7 @@ func (t *template) writeAvro(typ *avroType) {
 	switch {
 	case isTime:
 		t.text = typ.appendJSON(t.text, int64(0))
-	case typ.logical == "decimal" || typ.logical == "big-decimal":
+	case typ.isDecimal():
 		t.write("0")
 	case typ.Kind == "fixed":
 		t.text = typ.appendJSON(t.text, make([]byte, min(typ.Size, templateBytesMax)))

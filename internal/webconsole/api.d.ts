@@ -81,7 +81,9 @@ declare namespace Api {
   interface Commits extends Gaps { groups: { group: string; partition: number; offset: number }[] }
 
   interface Search extends Gaps { records: LogRecord[]; cursor: string; scanned: number; remaining: number; undecoded?: string; hint?: string; survey?: string }
-  interface LogRecord { partition: number; offset: number; timestamp: number; key: Bytes; value: Bytes; keyBytes: number; valueBytes: number; headers: { key: string; value: Bytes }[]; marker?: string; batch: Batch; decodedKey?: Decoded; decodedValue?: Decoded; transaction?: string; cut?: boolean }
+  interface LogRecord { partition: number; offset: number; timestamp: number; key: Bytes; value: Bytes; keyBytes: number; valueBytes: number; headers: { key: string; value: Bytes }[]; marker?: string; batch: Batch; decodedKey?: Decoded; decodedValue?: Decoded; transaction?: string; cut?: boolean; cells?: Cell[] }
+  /** Both are quoted for a CSV file. */
+  interface Cell { column: string; text: string }
   /** Absent if the bytes are text, or of no known format. */
   interface Decoded { format: string; schemaId?: number; message?: string; json?: string; error?: string }
   /** It has the id or the GUID by which the record names it. */

@@ -72,6 +72,9 @@ func TestDecodedRecords(t *testing.T) {
 	if _, body := c.send("GET /topics/t/records?limit=1&whole=true"); strings.Contains(body, `"cut"`) {
 		t.Errorf("a small record is cut: %.200s", body)
 	}
+	const cells = `{"column":"kafka.key","text":"-2"},{"column":"status","text":"paid"},{"column":"total","text":"30"}]`
+	c.want(one+"0?cells=true", 200, cells)
+	c.want("GET /topics/t/records?whole=true&cells=true", 200, cells)
 	c.want(`POST /topics/t/encode {"subject":"t-value","json":"{\"status\":\"paid\",\"total\":30}"}`, 200, `"bytes":"AAAAAAEIcGFpZDw="`)
 	c.want(`POST /topics/t/encode {"subject":"t-value","json":"{}"}`, 400, "does not fit schema 1")
 

@@ -148,6 +148,9 @@ func (w *Writer) WriteAs(producerID int64, partition, sequence int32) {
 // Result returns what has become of the records that were flushed.
 func (w *Writer) Result() Result { return w.result }
 
+// Check returns why the topic's size limit or compaction would refuse a record, or nil. It writes nothing.
+func (w *Writer) Check(r *kgo.Record) error { return w.topic.check(r, w.Codec) }
+
 // Write takes a record, and keeps none of its memory. A zero or negative Timestamp means the present time. position is the caller's
 // name for the record, such as its line. Write sets r.Partition to the partition that the record goes to.
 // The error may be a *Refusal, also of an earlier record.

@@ -1,6 +1,7 @@
 package records
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,6 +36,7 @@ const consumeExample = `  quire consume orders
   quire consume orders --from 1h --show time,key,value
   quire consume orders payments --key user-42 --show topic,value
   quire consume orders --from -10 --follow --json
+  quire consume orders --csv --fields id,customer.name,total >orders.csv
   quire consume orders --where 'total > 20' --header source=shop`
 
 // A consuming is one run of `quire consume`.
@@ -77,6 +79,8 @@ func Consume(env command.Env) *cobra.Command {
 			return command.Usagef("--group is empty")
 		case r.follow && c.Flags().Changed("until"):
 			return command.Usagef("--until does not go with --follow, --group or --from end")
+		case r.follow && job.printer.printsAtEnd():
+			return command.Usagef("--csv needs --fields with --follow, --group or --from end, because the header comes first")
 		case r.group != "" && (r.partitions != nil || fromOffset):
 			return command.Usagef("a group chooses its partitions and offsets; quire group reset moves it")
 		}
@@ -104,16 +108,18 @@ func (c *consuming) run(ctx context.Context, env command.Env) error {
 		return err
 	}
 	defer r.decoder.close()
-	c.printer.open(env.Stdout, &r.decoder)
+	if err := c.printer.open(env.Stdout, &r.decoder); err != nil {
+		return err
+	}
 	if c.explainEmpty() {
-		return c.printer.flush(ctx)
+		return c.printer.finish(env.Stderr)
 	}
 	if err := r.open(); err != nil {
 		return err
 	}
 	deadline.Suspend(ctx) // the reader bounds the wait for each record
 	ctx, end := command.UntilInterrupted(ctx, env)
-	err := r.readInto(ctx, &c.printer)
+	err := cmp.Or(r.readInto(ctx, &c.printer), c.printer.finish(env.Stderr))
 	if oserror.BrokenPipe(err) { // as after `| head`
 		err = nil
 	}

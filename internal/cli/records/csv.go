@@ -3,203 +3,196 @@ package records
 import (
 	"bufio"
 	"bytes"
-	"encoding/csv"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
-	"slices"
+	"strconv"
 	"strings"
-	"unicode"
-	"unicode/utf8"
+	_ "time/tzdata" // for --time-zone, since neither Windows nor the container image has these files
 
-	"golang.org/x/text/encoding/charmap"
+	"github.com/spf13/pflag"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/quire-log/quire/internal/base/spool"
+	"github.com/quire-log/quire/internal/base/textfile"
+	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/serde/table"
 )
 
-// separators are those that a header is searched for. The first wins a tie, and a comma is the likeliest inside a name.
-const separators = "\t;|,"
+// previewRecords is how many records a dry run shows.
+const previewRecords = 5
 
-var errRowTooLong = errors.New("the row is too long for a record; a quotation mark may not be closed")
+// csvFlags are the flags that say what a CSV file cannot show.
+type csvFlags struct {
+	separator, quote, lines, decimalMark, zone string
+	columns, dateFormats                       []string
 
-// A csvTable reads CSV with a header, as spreadsheets save it. It never waits for more input than the next row.
-type csvTable struct {
-	separator rune
-	names     []string // of the columns; "" for one that must be empty
-
-	reader       *csv.Reader
-	input        *rowLimit
-	linesSkipped int // before those that reader gets
-
-	sawUTF8 bool // some cell had a character beyond ASCII, so the file is not in a code page
-	// onCodePage is called with the first line that is read as Windows-1252.
-	onCodePage func(line int)
-	inCodePage bool
+	options table.Options
 }
 
-// A rowLimit bounds the input that one row takes. It can also turn the CR at the end of each line into LF.
-type rowLimit struct {
-	io.Reader
-	left, limit int
-	endsInCR    bool
+func (f *csvFlags) define(flags *pflag.FlagSet) {
+	flags.StringVar(&f.separator, "csv-separator", "", "the `CHARACTER` between cells, if the file does not show it; \\t is a tab")
+	flags.StringVar(&f.quote, "csv-quote", "", "the `CHARACTER` around cells, or none if quotation marks are plain text")
+	flags.StringVar(&f.lines, "csv-lines", "", "the table is on the lines `FIRST-[LAST]`, with its header")
+	flags.StringSliceVar(&f.columns, "csv-columns", nil, "the columns' `NAMES` in a table without a header; an empty one leaves it out")
+	flags.StringVar(&f.decimalMark, "decimal-mark", "", "the `CHARACTER` before the decimals of CSV: a point or a comma")
+	flags.StringArrayVar(&f.dateFormats, "date-format", nil,
+		"read the dates of CSV as `[COLUMN=]FORMAT`: "+strings.Join(table.DateFormats, ", ")+"; may be repeated")
+	flags.StringVar(&f.zone, "time-zone", "", "the `ZONE` of times in CSV that have no offset, such as UTC or Europe/Warsaw")
+	command.Offer(flags, "date-format", table.DateFormats...)
 }
 
-func (r *rowLimit) Read(p []byte) (int, error) {
-	if r.left <= 0 {
-		return 0, errRowTooLong
-	}
-	n, err := r.Reader.Read(p)
-	r.left -= n
-	for i := 0; r.endsInCR && i < n; i++ {
-		if p[i] == '\r' {
-			p[i] = '\n'
+// check sets the options, or returns a usage error.
+func (f *csvFlags) check(flags *pflag.FlagSet, asCSV bool) error {
+	for _, flag := range []struct {
+		name  string
+		parse func() error
+	}{
+		{"csv-separator", f.parseSeparator}, {"csv-quote", f.parseQuote}, {"csv-lines", f.parseLines}, {"csv-columns", f.parseColumns},
+		{"decimal-mark", f.parseDecimalMark}, {"date-format", f.parseDateFormats},
+		{"time-zone", func() error { return f.options.SetZone(f.zone) }},
+	} {
+		if !flags.Changed(flag.name) {
+			continue
+		}
+		if !asCSV {
+			return command.Usagef("--%s needs --csv", flag.name)
+		}
+		if err := flag.parse(); err != nil {
+			return command.Usagef("--%s: %v", flag.name, err)
 		}
 	}
-	return n, err
+	return nil
 }
 
-// openCSV reads the header. A separator of 0 is taken from there. It returns io.EOF if the input has no rows at all.
-func openCSV(in io.Reader, separator rune, rowBytesMax int, onCodePage func(line int)) (*csvTable, error) {
-	t := &csvTable{separator: separator, onCodePage: onCodePage}
-	text := bufio.NewReader(in)
-	header, err := t.findHeader(text, rowBytesMax)
-	if err != nil {
-		return nil, err
+func (f *csvFlags) parseSeparator() error {
+	letters := []rune(strings.ReplaceAll(f.separator, `\t`, "\t"))
+	if len(letters) != 1 || strings.ContainsRune("\"'\r\n\uFFFD", letters[0]) {
+		return errors.New("expected one character")
 	}
-	if t.separator == 0 {
-		t.separator = separatorOf(header)
-	}
-	t.input = &rowLimit{Reader: io.MultiReader(bytes.NewReader(header), text), limit: rowBytesMax, endsInCR: header[len(header)-1] == '\r'}
-	t.reader = csv.NewReader(t.input)
-	t.reader.Comma, t.reader.FieldsPerRecord = t.separator, -1
-	names, line, err := t.read()
-	if err != nil {
-		return nil, err
-	}
-	for _, name := range names {
-		if name = strings.TrimSpace(name); name != "" && slices.Contains(t.names, name) {
-			return nil, fmt.Errorf("line %d: the header has two columns %q", line, name)
-		}
-		t.names = append(t.names, name)
-	}
-	return t, nil
+	f.options.Separator = letters[0]
+	return nil
 }
 
-// findHeader returns the first line that has a name, with its end. It passes over Excel's line "sep=;", and obeys it.
-func (t *csvTable) findHeader(text *bufio.Reader, bytesMax int) ([]byte, error) {
-	for ; ; t.linesSkipped++ {
-		line, err := readLine(text, bytesMax)
-		if err != nil && (len(line) == 0 || !errors.Is(err, io.EOF)) {
-			return nil, err
-		}
-		named, isDirective := strings.CutPrefix(strings.Trim(string(line), "\"\r\n"), "sep=")
-		switch {
-		case bytes.ContainsFunc(line, func(r rune) bool { return r < ' ' && !unicode.IsSpace(r) }):
-			return nil, errors.New("the input is not text: save it as CSV in UTF-8")
-		case isDirective && named != "" && strings.Contains(separators, named[:1]):
-			if t.separator == 0 {
-				t.separator = rune(named[0])
-			}
-		case len(bytes.Trim(line, separators+"\" \r\n")) > 0:
-			return line, nil
-		}
-	}
-}
-
-// readLine returns the text up to the first LF, CRLF or CR that is not in quotation marks.
-func readLine(text *bufio.Reader, bytesMax int) (line []byte, _ error) {
-	for quoted := false; len(line) < bytesMax; {
-		b, err := text.ReadByte()
-		if err != nil {
-			return line, err
-		}
-		line = append(line, b)
-		switch {
-		case b == '"':
-			quoted = !quoted
-		case b == '\n' && !quoted:
-			return line, nil
-		case b == '\r' && !quoted:
-			if next, err := text.Peek(1); err != nil || next[0] != '\n' {
-				return line, nil
-			}
-		}
-	}
-	return nil, fmt.Errorf("the header: %w", errRowTooLong)
-}
-
-// separatorOf returns the separator that a header has most often outside quotation marks, or a comma.
-func separatorOf(header []byte) rune {
-	best, most := ',', 0
-	parts := bytes.Split(header, []byte(`"`))
-	for _, separator := range separators {
-		n := 0
-		for i := 0; i < len(parts); i += 2 {
-			n += bytes.Count(parts[i], []byte{byte(separator)})
-		}
-		if n > most {
-			best, most = separator, n
-		}
-	}
-	return best
-}
-
-// next returns the next row that is not empty, with a cell for each name, and the line on which it begins.
-func (t *csvTable) next() (cells []string, line int, err error) {
-	hasText := func(cell string) bool { return strings.TrimSpace(cell) != "" }
-	for !slices.ContainsFunc(cells, hasText) {
-		if cells, line, err = t.read(); err != nil {
-			return nil, 0, err
-		}
-	}
-	for i, name := range t.names {
-		if i >= len(cells) && name != "" {
-			return nil, 0, fmt.Errorf("line %d: the row ends before the column %q", line, name)
-		}
-	}
-	for i, cell := range cells {
-		if unnamed := i >= len(t.names) || t.names[i] == ""; unnamed && hasText(cell) {
-			return nil, 0, fmt.Errorf("line %d: cell %d has no column in the header; a cell with %q in it needs quotation marks",
-				line, i+1, string(t.separator))
-		}
-	}
-	return append(cells, make([]string, max(len(t.names)-len(cells), 0))...)[:len(t.names)], line, nil
-}
-
-// read returns a row as UTF-8.
-func (t *csvTable) read() (cells []string, line int, _ error) {
-	t.input.left = t.input.limit
-	cells, err := t.reader.Read()
-	if malformed, ok := errors.AsType[*csv.ParseError](err); ok {
-		return nil, 0, fmt.Errorf(`line %d: a quotation mark is not closed, or is inside a cell; write such a cell as "a 5"" nail"`,
-			t.linesSkipped+malformed.StartLine)
-	}
-	if len(cells) > 0 {
-		line, _ = t.reader.FieldPos(0)
-		line += t.linesSkipped
-	}
-	for i := 0; err == nil && i < len(cells); i++ {
-		cells[i], err = t.decode(cells[i], line)
-	}
-	switch {
-	case err == nil || errors.Is(err, io.EOF):
-		return cells, line, err
-	case line == 0:
-		return nil, 0, fmt.Errorf("cannot read the input: %w", err)
-	}
-	return nil, 0, fmt.Errorf("line %d: %w", line, err)
-}
-
-// decode converts a cell from Windows-1252 once the input has turned out not to be UTF-8. Excel's plain "CSV" is that in the West.
-func (t *csvTable) decode(cell string, line int) (string, error) {
-	switch {
-	case t.inCodePage:
-	case utf8.ValidString(cell):
-		t.sawUTF8 = t.sawUTF8 || utf8.RuneCountInString(cell) < len(cell)
-		return cell, nil
-	case t.sawUTF8:
-		return "", errors.New("it is not UTF-8, unlike the text before it")
+func (f *csvFlags) parseQuote() error {
+	switch f.quote {
+	case "none":
+		f.options.NoQuotes = true
+	case `"`, "'":
+		f.options.Quote = f.quote[0]
 	default:
-		t.inCodePage = true
-		t.onCodePage(line)
+		return errors.New(`expected ", ' or none`)
 	}
-	return charmap.Windows1252.NewDecoder().String(cell)
+	return nil
+}
+
+func (f *csvFlags) parseLines() error {
+	from, to, isRange := strings.Cut(f.lines, "-")
+	first, firstErr := strconv.Atoi(from)
+	last, lastErr := strconv.Atoi(cmp.Or(to, "0"))
+	if !isRange || firstErr != nil || lastErr != nil || first < 1 || (to != "" && last < first) {
+		return errors.New("expected a range such as 3- or 3-120")
+	}
+	f.options.FirstLine, f.options.LastLine = first, last
+	return nil
+}
+
+func (f *csvFlags) parseColumns() error {
+	for _, name := range f.columns {
+		f.options.Names = append(f.options.Names, strings.TrimSpace(name))
+	}
+	if strings.Join(f.options.Names, "") == "" {
+		return errors.New("expected names such as id,name")
+	}
+	return nil
+}
+
+func (f *csvFlags) parseDecimalMark() error {
+	if f.decimalMark != "." && f.decimalMark != "," {
+		return errors.New("expected a point or a comma")
+	}
+	f.options.DecimalMark = f.decimalMark[0]
+	return nil
+}
+
+func (f *csvFlags) parseDateFormats() error {
+	for _, format := range f.dateFormats {
+		if err := f.options.SetDateFormat(format); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readCSV gives a sink the records of a whole file, or none if it would stop at one of them.
+func (in *input) readCSV(stdin io.Reader, limit int, to sink) (err error) {
+	var kept spool.Spool
+	defer func() { err = errors.Join(err, kept.Close()) }()
+	open, err := kept.Keep(stdin)
+	if err != nil {
+		return fmt.Errorf("cannot read the input: %w", err)
+	}
+	o := in.csv.options
+	o.RowBytesMax, o.KeyField, o.HasOtherKey = limit+bufio.MaxScanTokenSize, in.fields.keyField, in.key != nil
+	if o.Key, o.Value, err = in.encoder.columns(); err != nil {
+		return err
+	}
+	t, err := table.Open(func() io.Reader { return textfile.NewReader(open(), in.encoding) }, o)
+	if err != nil {
+		return errors.New(command.Printable(err.Error()))
+	}
+	for _, note := range t.Notes {
+		fmt.Fprintln(in.stderr, note)
+	}
+	if in.dryRun {
+		if err := preview(in.stdout, t); err != nil {
+			return err
+		}
+	}
+	return to.allOrNothing(func(to sink) error { return in.sendRows(t, to) })
+}
+
+func (in *input) sendRows(t *table.Table, to sink) error {
+	for row, err := range t.Records() {
+		if err != nil {
+			return err
+		}
+		r := &kgo.Record{Key: row.Key, Value: row.Value}
+		if in.key != nil {
+			r.Key = in.key
+		}
+		if row.Refusal != nil {
+			err = to.refuse(r, row.Line, row.Refusal)
+		} else {
+			err = in.send(to, r, row.Line)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// preview prints how the columns are read, and the first records before they are encoded.
+func preview(stdout io.Writer, t *table.Table) error {
+	var out bytes.Buffer
+	var rows [][]string
+	for _, d := range t.Describe() {
+		rows = append(rows, []string{d.Column, d.Field, d.Type})
+	}
+	command.WriteTable(&out, []string{"COLUMN", "FIELD", "TYPE"}, rows)
+	out.WriteByte('\n')
+	shown := 0
+	for r, err := range t.Records() {
+		if shown++; err != nil || r.Refusal != nil || shown > previewRecords { // the check that follows reports a failure
+			break
+		}
+		if r.Key != nil {
+			fmt.Fprint(&out, command.Printable(string(r.Key)), "\t")
+		}
+		fmt.Fprintln(&out, command.Printable(string(r.Value)))
+	}
+	_, err := out.WriteTo(stdout)
+	return err
 }

@@ -12,9 +12,9 @@ import (
 
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
+	"golang.org/x/text/encoding"
 
+	"github.com/quire-log/quire/internal/base/textfile"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
 )
@@ -25,17 +25,20 @@ type sink interface {
 	write(r *kgo.Record, line int) error
 	// refuse takes a record that its schema does not allow, before it is encoded. It returns nil if the rest is to go on.
 	refuse(r *kgo.Record, line int, cause error) error
+	// allOrNothing calls read with a sink whose records are only written if all of them pass their checks.
+	allOrNothing(read func(to sink) error) error
 }
 
 // An input turns the standard input of `quire produce` into records.
 type input struct {
-	keyFlag, csvSeparatorFlag *string
+	keyFlag, encodingFlag *string
 
 	separator                string
 	key                      []byte
 	asJSON, whole, tombstone bool
 	asCSV                    bool
-	csvSeparator             rune                              // 0: that of the header
+	csv                      csvFlags
+	encoding                 encoding.Encoding                 // nil: the bytes are not converted, unless they begin with a byte order mark
 	dryRun                   bool                              // the sink checks the records and writes none
 	writeJSON                func(text []byte, line int) error // takes the lines of --json in place of the sink
 	encoder                  encoder
@@ -50,11 +53,12 @@ func (in *input) define(flags *pflag.FlagSet) {
 	flags.StringVarP(&in.separator, "key-separator", "K", "", "the key is what precedes `TEXT` in each line; \\t is a tab")
 	flags.StringVar(&in.fields.keyField, "key-field", "", "the key is the field `NAME` of each CSV row or JSON line; a.b is nested")
 	flags.BoolVar(&in.asCSV, "csv", false, "read CSV with a header, and write each row as a JSON object")
-	in.csvSeparatorFlag = flags.String("csv-separator", "", "the `CHARACTER` between cells, if the header does not show it; \\t is a tab")
+	in.csv.define(flags)
+	in.encodingFlag = flags.String("encoding", "", "convert the input to UTF-8 from the encoding `NAME`, such as windows-1252")
 	flags.BoolVar(&in.asJSON, "json", false, "read the lines of quire consume --json: keys, values, headers and timestamps")
 	flags.BoolVar(&in.whole, "whole", false, "write all input as one record, byte for byte")
 	flags.BoolVar(&in.tombstone, "tombstone", false, "write a null value for --key, or else for the key in each line")
-	flags.BoolVar(&in.dryRun, "dry-run", false, "check the input, and write nothing")
+	flags.BoolVar(&in.dryRun, "dry-run", false, "check the input, and write nothing; for CSV, show its columns and first records")
 	in.encoder.define(flags)
 }
 
@@ -64,7 +68,7 @@ func (in *input) check(flags *pflag.FlagSet) error {
 	for _, exclusive := range [][]string{
 		{"key", "key-separator", "json"}, {"key-separator", "json", "whole", "tombstone"},
 		{"key-field", "key", "key-separator", "json"}, {"key-field", "whole", "tombstone"},
-		{"csv", "key-separator", "json", "whole", "tombstone"},
+		{"csv", "key-separator", "json", "whole", "tombstone"}, {"encoding", "whole"},
 	} {
 		if given := slices.DeleteFunc(exclusive, func(name string) bool { return !flags.Changed(name) }); len(given) > 1 {
 			return command.Usagef("give either --%s or --%s", given[0], given[1])
@@ -80,17 +84,16 @@ func (in *input) check(flags *pflag.FlagSet) error {
 	case flags.Changed("key-field") && in.fields.keyField == "":
 		return command.Usagef("--key-field is empty")
 	}
-	if flags.Changed("csv-separator") {
-		letters := []rune(strings.ReplaceAll(*in.csvSeparatorFlag, `\t`, "\t"))
-		if !in.asCSV || len(letters) != 1 || strings.ContainsRune("\"\r\n\uFFFD", letters[0]) {
-			return command.Usagef("--csv-separator needs --csv, and one character")
+	if flags.Changed("encoding") {
+		var err error
+		if in.encoding, err = textfile.FindEncoding(*in.encodingFlag); err != nil {
+			return command.Usagef("--encoding: %v", err)
 		}
-		in.csvSeparator = letters[0]
 	}
 	if flags.Changed("key") {
 		in.key = []byte(*in.keyFlag)
 	}
-	return nil
+	return in.csv.check(flags, in.asCSV)
 }
 
 // open fetches the schemas of the subjects.
@@ -98,7 +101,7 @@ func (in *input) open(ctx context.Context, a *client.Admin) error {
 	if err := in.encoder.open(ctx, a); err != nil {
 		return err
 	}
-	return in.fields.open(&in.encoder, in.asCSV)
+	return in.fields.open(&in.encoder)
 }
 
 // readsStdin is false if the flags alone make the record.
@@ -116,16 +119,6 @@ func (in *input) read(stdin io.Reader, limit int, to sink) error {
 		}
 		return in.send(to, &kgo.Record{Key: in.key, Value: value}, 1)
 	}
-	text := bufio.NewReader(stdin)
-	first, err := text.Peek(1)
-	if errors.Is(err, io.EOF) {
-		return nil
-	} else if err != nil {
-		return fmt.Errorf("cannot read the input: %w", err)
-	}
-	if stdin = text; first[0] >= 0xef { // a byte order mark may follow; other input is not kept waiting for more bytes
-		stdin = transform.NewReader(text, unicode.BOMOverride(transform.Nop))
-	}
 	if in.asCSV {
 		return in.readCSV(stdin, limit, to)
 	}
@@ -133,14 +126,14 @@ func (in *input) read(stdin io.Reader, limit int, to sink) error {
 	if in.asJSON {
 		longest = min(limit, recordBytesMax/6) * 6 // an escaped byte takes up to six
 	}
-	lines := bufio.NewScanner(stdin)
+	lines := bufio.NewScanner(textfile.NewReader(stdin, in.encoding))
 	lines.Buffer(nil, longest+bufio.MaxScanTokenSize)
 	line := 1
 	lines.Split(func(data []byte, atEOF bool) (int, []byte, error) {
 		if line == 1 {
 			in.warnOfCR(data)
 		}
-		return bufio.ScanLines(data, atEOF)
+		return bufio.ScanLines(data, atEOF && lines.Err() == nil) // a line that a failure has cut off is no record
 	})
 	for ; lines.Scan(); line++ {
 		if in.skips(lines.Bytes()) {
@@ -163,41 +156,9 @@ func (in *input) read(stdin io.Reader, limit int, to sink) error {
 	if err := lines.Err(); errors.Is(err, bufio.ErrTooLong) {
 		return tooLarge(limit, line)
 	} else if err != nil {
-		return fmt.Errorf("cannot read the input: %w", err)
+		return fmt.Errorf("cannot read line %d of the input: %w", line, err)
 	}
 	return nil
-}
-
-func (in *input) readCSV(stdin io.Reader, limit int, to sink) error {
-	table, err := openCSV(stdin, in.csvSeparator, limit+bufio.MaxScanTokenSize, func(line int) {
-		fmt.Fprintf(in.stderr, "Warning: line %d is not UTF-8, so the input is read as Windows-1252. "+
-			"Convert any other encoding first, for example with iconv.\n", line)
-	})
-	if err == nil {
-		err = in.fields.checkHeader(table)
-	}
-	for err == nil {
-		err = in.sendRow(table, to)
-	}
-	if errors.Is(err, io.EOF) {
-		return nil
-	}
-	return err
-}
-
-func (in *input) sendRow(table *csvTable, to sink) error {
-	cells, line, err := table.next()
-	if err != nil {
-		return err
-	}
-	r, err := in.fields.fromRow(table, cells)
-	if err != nil {
-		return fmt.Errorf("line %d: %w", line, err)
-	}
-	if in.key != nil {
-		r.Key = in.key
-	}
-	return in.send(to, r, line)
 }
 
 // skips reports whether a line is empty, or is blank where that cannot be a record.

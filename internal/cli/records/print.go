@@ -2,8 +2,10 @@ package records
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
+	"fmt"
 	"io"
 	"slices"
 	"strconv"
@@ -12,8 +14,10 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/quire-log/quire/internal/base/textfile"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/serde"
+	"github.com/quire-log/quire/internal/serde/table"
 )
 
 // recordFields are the words of --show.
@@ -21,18 +25,24 @@ var recordFields = []string{"topic", "partition", "offset", "time", "headers", "
 
 // A printer is the receiver of `quire consume`.
 type printer struct {
-	fields []string
-	asJSON bool
+	fields        []string
+	asJSON, asCSV bool
+	valueFields   []string // the columns of CSV
+	withMark      bool
 
 	decoder *decoder
 	escape  bool // escape control characters in values, for a terminal
 	out     *bufio.Writer
 	encoder *json.Encoder
+	export  *table.Export // nil without --csv
 }
 
 func (p *printer) define(flags *pflag.FlagSet) {
 	flags.StringSliceVar(&p.fields, "show", []string{"value"}, "print these `FIELDS` with tabs between: "+strings.Join(recordFields, ","))
 	flags.BoolVar(&p.asJSON, "json", false, "print one JSON object for each record")
+	flags.BoolVar(&p.asCSV, "csv", false, "print a table with a column for each field of the values, after those of --show")
+	flags.StringSliceVar(&p.valueFields, "fields", nil, "with --csv, print only the fields `NAMES` of the values; a.b is nested")
+	flags.BoolVar(&p.withMark, "bom", false, "with --csv, begin with a byte order mark, without which Excel misreads UTF-8")
 	command.Offer(flags, "show", recordFields...)
 }
 
@@ -43,25 +53,67 @@ func (p *printer) check(flags *pflag.FlagSet) error {
 			return command.Usagef("--show has no field %q%s", field, command.DidYouMean(recordFields, field))
 		}
 	}
-	if p.asJSON && flags.Changed("show") {
+	switch {
+	case p.asJSON && flags.Changed("show"):
 		return command.Usagef("give either --json or --show")
+	case p.asJSON && p.asCSV:
+		return command.Usagef("give either --json or --csv")
+	case !p.asCSV && (flags.Changed("fields") || p.withMark):
+		return command.Usagef("--fields and --bom need --csv")
+	case flags.Changed("fields") && (len(p.valueFields) == 0 || slices.Contains(p.valueFields, "")):
+		return command.Usagef("--fields has an empty name")
 	}
 	return nil
 }
 
-func (p *printer) open(stdout io.Writer, d *decoder) {
+// printsAtEnd reports whether the output needs all records first.
+func (p *printer) printsAtEnd() bool {
+	return p.asCSV && p.valueFields == nil && slices.Contains(p.fields, "value")
+}
+
+func (p *printer) open(stdout io.Writer, d *decoder) (err error) {
 	p.decoder, p.escape, p.out = d, command.IsTerminal(stdout), bufio.NewWriterSize(stdout, 64<<10)
 	p.encoder = json.NewEncoder(p.out)
 	if p.escape {
 		p.encoder = json.NewEncoder(command.TerminalJSON{Writer: p.out})
 	}
 	p.encoder.SetEscapeHTML(false)
+	if !p.asCSV {
+		return nil
+	}
+	if p.withMark {
+		p.out.WriteString(textfile.Mark)
+	}
+	p.export, err = table.NewExport(p.writeLine, p.fields, p.valueFields)
+	return err
+}
+
+func (p *printer) writeLine(line string) error {
+	if p.escape {
+		line = command.Printable(line)
+	}
+	_, err := p.out.WriteString(line + "\n")
+	return err
+}
+
+// finish prints what is left.
+func (p *printer) finish(stderr io.Writer) error {
+	if p.export == nil {
+		return p.out.Flush()
+	}
+	if unknown := p.export.Unknown(); len(unknown) > 0 {
+		fmt.Fprintf(stderr, "Warning: no record has a field %s.\n", command.Printable(strings.Join(unknown, " or ")))
+	}
+	return cmp.Or(p.export.Finish(), p.out.Flush())
 }
 
 func (p *printer) take(ctx context.Context, r *kgo.Record, decoded *serde.Decoded) error {
 	key, value := p.decoder.show(ctx, r, decoded)
 	if err := ctx.Err(); err != nil { // a signal may have interrupted the wait for a schema
 		return err
+	}
+	if p.asCSV {
+		return p.addRow(r, key, value)
 	}
 	if !p.asJSON {
 		p.writeFields(r, key, value)
@@ -73,6 +125,17 @@ func (p *printer) take(ctx context.Context, r *kgo.Record, decoded *serde.Decode
 }
 
 func (p *printer) flush(context.Context) error { return p.out.Flush() }
+
+func (p *printer) addRow(r *kgo.Record, key, value []byte) error {
+	s := table.Source{
+		Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Time: r.Timestamp,
+		Key: table.Data{Bytes: r.Key, JSON: key}, Value: table.Data{Bytes: r.Value, JSON: value},
+	}
+	for _, h := range r.Headers {
+		s.Headers = append(s.Headers, table.Header(h))
+	}
+	return p.export.Add(&s)
+}
 
 // writeFields prints the fields of a record, with the JSON of its key and value unless that is nil. flush reports a failed write.
 func (p *printer) writeFields(r *kgo.Record, key, value []byte) {

@@ -1,43 +1,61 @@
 package jsonschema
 
 import (
-	"slices"
-
 	"github.com/quire-log/quire/internal/serde/orderedjson"
 )
 
-// A Property says roughly what a member of an object may be.
+// A Property says roughly what a value may be, in any of its schema's alternatives.
 type Property struct {
 	Types    []string // JSON Schema's names; empty if the schema names none
+	Formats  []string
 	Required bool
+
+	checker *Checker
+	schemas []location // that apply to the value
 }
 
-// Properties describes the members of the top-level object, in any of its alternatives. root has the types of the value itself.
-func (c *Checker) Properties() (members map[string]Property, root Property, err error) {
+// Root describes the whole value.
+func (c *Checker) Root() (Property, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	members = map[string]Property{}
-	var required []string
-	err = c.resolver.inPlace(c.root, map[*orderedjson.Value]bool{}, func(s location) error {
-		root.Types = append(root.Types, typesOf(s.json)...)
-		for _, name := range s.json.Get("required").Items() {
-			required = append(required, name.Text())
-		}
-		for _, name := range s.json.Get("properties").Names() {
-			err := c.resolver.inPlace(s.member("properties").member(name), map[*orderedjson.Value]bool{}, func(s location) error {
-				members[name] = Property{Types: append(members[name].Types, typesOf(s.json)...)}
-				return nil
-			})
-			if err != nil {
-				return err
-			}
+	root := Property{checker: c, Required: true}
+	err := root.add(c.root)
+	return root, err
+}
+
+// add adds a subschema, and those that apply with it. The caller holds the checker's mu.
+func (p *Property) add(s location) error {
+	return p.checker.resolver.inPlace(s, map[*orderedjson.Value]bool{}, func(s location) error {
+		p.schemas, p.Types = append(p.schemas, s), append(p.Types, typesOf(s.json)...)
+		if format := s.json.Get("format"); format.Kind() == orderedjson.String {
+			p.Formats = append(p.Formats, format.Text())
 		}
 		return nil
 	})
-	for name, p := range members {
-		members[name] = Property{p.Types, slices.Contains(required, name)}
+}
+
+// Members describes the members that the schema names, if the value is an object.
+func (p Property) Members() (map[string]Property, error) {
+	p.checker.mu.Lock()
+	defer p.checker.mu.Unlock()
+	required := map[string]bool{}
+	for _, s := range p.schemas {
+		for _, name := range s.json.Get("required").Items() {
+			required[name.Text()] = true
+		}
 	}
-	return members, root, err
+	members := map[string]Property{}
+	for _, s := range p.schemas {
+		for _, name := range s.json.Get("properties").Names() {
+			member := members[name]
+			member.checker, member.Required = p.checker, required[name]
+			if err := member.add(s.member("properties").member(name)); err != nil {
+				return nil, err
+			}
+			members[name] = member
+		}
+	}
+	return members, nil
 }
 
 // inPlace visits a subschema, and those that apply to the same value by a reference or a combination. It visits each once.
@@ -72,8 +90,11 @@ func (r *resolver) inPlace(s location, seen map[*orderedjson.Value]bool, visit f
 	return nil
 }
 
-// typesOf returns the types that a subschema names, or that its fixed values have.
+// typesOf returns the types that a subschema names, or that its properties or fixed values imply.
 func typesOf(s *orderedjson.Value) (types []string) {
+	if s.Get("properties") != nil {
+		types = append(types, "object")
+	}
 	for _, name := range append([]*orderedjson.Value{s.Get("type")}, s.Get("type").Items()...) {
 		if name.Kind() == orderedjson.String {
 			types = append(types, name.Text())

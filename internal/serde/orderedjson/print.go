@@ -38,8 +38,12 @@ func (v *Value) Append(dst []byte) []byte {
 // AppendString appends s as a JSON string. It escapes only what JSON requires.
 func AppendString(dst []byte, s string) []byte {
 	const special, escaped = "\"\\\b\t\n\f\r", `"\btnfr`
-	dst = append(dst, '"')
-	for _, c := range []byte(s) {
+	plain := 0
+	for plain < len(s) && s[plain] >= ' ' && s[plain] != '"' && s[plain] != '\\' {
+		plain++
+	}
+	dst = append(append(dst, '"'), s[:plain]...)
+	for _, c := range []byte(s[plain:]) {
 		if c >= ' ' && c != '"' && c != '\\' {
 			dst = append(dst, c)
 		} else if i := strings.IndexByte(special, c); i >= 0 {

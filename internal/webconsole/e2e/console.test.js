@@ -218,7 +218,7 @@ test('values are decoded, filtered by field, exported and sent again', async () 
     return readFileSync(await file.path(), 'utf8');
   };
   const csv = await exported('Export CSV');
-  for (const cells of [`"'=1+1","' @SUM(A1)"`, `"a""b,c","${long}"`, '"base64:AAAAAAkBAgP/"']) assert.ok(csv.includes(cells), csv.slice(0, 300));
+  for (const cells of ['kafka.key,kafka.value,id,markup\r\n', `,'=1+1,' @SUM(A1),,\r\n`, `"a""b,c",${long},`, ',"",base64:AAAAAAkBAgP/,', ',k,,9007199254740993,']) assert.ok(csv.includes(cells), csv.slice(0, 300));
   const lines = await exported('Export JSON Lines');
   assert.deepEqual(lines.trimEnd().split('\n').map((line) => JSON.parse(line).valueBase64 ?? JSON.parse(line).value), [' @SUM(A1)', long, 'AAAAAAkBAgP/', framed.toString()]);
   assert.ok(lines.includes('"decodedValue":{"id":9007199254740993,'));

@@ -16,6 +16,7 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/serde"
+	"github.com/quire-log/quire/internal/serde/table"
 	"github.com/quire-log/quire/internal/storage"
 )
 
@@ -54,6 +55,7 @@ type recordView struct {
 	DecodedValue *decodedView `json:"decodedValue,omitempty"`
 	Transaction  string       `json:"transaction,omitempty"` // open or aborted
 	Cut          bool         `json:"cut,omitempty"`         // some of its bytes, headers or JSON are left out
+	Cells        []table.Cell `json:"cells,omitempty"`       // with cells=true
 }
 
 type batchView struct {
@@ -196,7 +198,7 @@ func (c *call) withRecord(use func(t *metadata.Topic, partition int32, e record.
 }
 
 func readRecord(c *call) (any, error) {
-	d := c.decoding(c.path("topic"))
+	d, withCells := c.decoding(c.path("topic")), c.flag("cells")
 	defer d.end()
 	return c.withRecord(func(t *metadata.Topic, n int32, e record.Entry, r *record.Record) (_ any, err error) {
 		if err := c.claim.growTo(c.ctx, recordCopies*int64(len(r.Key)+len(r.Value))); err != nil {
@@ -207,7 +209,11 @@ func readRecord(c *call) (any, error) {
 		if !leads {
 			return nil, unavailable("the leader of %s-%d is changing: try again", t.Name, n)
 		}
-		v.Transaction, err = transactionOf(l, e)
-		return v, err
+		if v.Transaction, err = transactionOf(l, e); err != nil || !withCells {
+			return v, err
+		}
+		views := []recordView{v}
+		err = c.addCells(views)
+		return views[0], err
 	})
 }

@@ -43,6 +43,7 @@ type search struct {
 	filter             *serde.Filter
 	survey             serde.FieldSurvey // of the earlier steps
 	committed, whole   bool
+	withCells          bool
 }
 
 // A cursor has the position of each partition, as "0:15,1:7". Going backward, that is the last offset already seen.
@@ -115,6 +116,7 @@ func searchRecords(c *call) (any, error) {
 	}
 	s.decoding, s.committed, s.whole = c.decoding(t.Name), c.flag("committed"), c.flag("whole")
 	defer s.decoding.end()
+	s.withCells = c.flag("cells")
 	ignoreCase := c.flag("ignoreCase")
 	if s.filter, err = serde.ParseFilter(c.query.Get("where"), ignoreCase); err != nil {
 		return nil, badRequest("%v", err)
@@ -145,6 +147,11 @@ func (s *search) join(runs []*run, gaps Gaps) (any, error) {
 		r.Records = slices.DeleteFunc(r.Records, func(v recordView) bool { return !s.times.Contains(v.Timestamp) })
 	}
 	v := searchResult{Gaps: gaps, Records: s.merge(runs)}
+	if s.withCells {
+		if err := s.addCells(v.Records); err != nil {
+			return nil, err
+		}
+	}
 	for _, r := range runs {
 		if r.Next >= 0 {
 			s.cursor[r.Partition] = r.Next

@@ -1,5 +1,5 @@
 // The files that a search is exported to.
-import { asText, decode } from './bytes.js';
+import { decode } from './bytes.js';
 
 /** @param {Api.Bytes} base64 @returns {string | null} null unless it is UTF-8 */
 function exactText(base64) {
@@ -26,25 +26,60 @@ function jsonLine(topic, r) {
   return `${own.slice(0, -1)}${decoded.join('')}}\n`;
 }
 
-/** A spreadsheet would run a cell that begins like a formula, quoted or not. @param {string} text */
-const cell = (text) => `"${(/^[\s\uFEFF]*[=+\-@＝＋－＠]|^[\t\r\n]/.test(text) ? `'${text}` : text).replaceAll('"', '""')}"`;
+/**
+ * A file that is being collected.
+ * @typedef {object} ExportFile
+ * @property {Record<string, string>} params what it needs of the API
+ * @property {(r: Api.LogRecord) => void} add
+ * @property {() => number} size in characters
+ * @property {(reversed: boolean) => string[]} lines
+ */
 
-/** @param {Api.Bytes} base64 @param {Api.Decoded} [decoded] */
-const readable = (base64, decoded) => decoded?.json ?? (base64 === null ? '' : asText(decode(base64)) ?? `base64:${base64}`);
-
-/** @param {string} _topic @param {Api.LogRecord} r */
-function csvLine(_topic, r) {
-  const headers = r.headers.map((h) => `${h.key}=${readable(h.value)}`).join('\n');
-  const time = new Date(r.timestamp);
-  const texts = [r.timestamp < 0 || isNaN(time.getTime()) ? '' : time.toISOString(), readable(r.key, r.decodedKey), readable(r.value, r.decodedValue), headers, r.transaction ?? ''];
-  return `${[r.partition, r.offset, ...texts.map(cell)].join(',')}\r\n`;
+/** @param {string} topic @returns {ExportFile} */
+function jsonFile(topic) {
+  /** @type {string[]} */
+  const lines = [];
+  let characters = 0;
+  return {
+    params: {},
+    add(r) {
+      const line = jsonLine(topic, r);
+      lines.push(line);
+      characters += line.length;
+    },
+    size: () => characters,
+    lines: (reversed) => reversed ? lines.toReversed() : lines,
+  };
 }
 
-/** @type {Record<string, {head: string, line: (topic: string, r: Api.LogRecord) => string}>} by the file's extension */
-export const exportFormats = {
-  jsonl: { head: '', line: jsonLine },
-  csv: { head: '\uFEFFpartition,offset,timestamp,key,value,headers,transaction\r\n', line: csvLine },
-};
+/** The node formats the cells, as it does for `quire consume --csv`. This only puts them into columns. @returns {ExportFile} */
+function csvFile() {
+  /** @type {Map<string, string>[]} */
+  const rows = [];
+  /** @type {Set<string>} */
+  const columns = new Set();
+  let characters = 0;
+  return {
+    params: { cells: 'true' },
+    add(r) {
+      if (!r.cells) throw new Error(`Nothing was exported: offset ${r.offset} of partition ${r.partition} is too large for CSV, or its broker is of an older release`);
+      rows.push(new Map(r.cells.map((cell) => [cell.column, cell.text])));
+      for (const cell of r.cells) {
+        columns.add(cell.column);
+        characters += cell.text.length;
+      }
+    },
+    size: () => characters + rows.length * columns.size,
+    lines(reversed) {
+      const names = [...columns];
+      const lines = (reversed ? rows.toReversed() : rows).map((row) => `${names.map((name) => row.get(name) ?? '').join(',')}\r\n`);
+      return [`\uFEFF${names.join(',')}\r\n`, ...lines];
+    },
+  };
+}
+
+/** @type {Record<string, (topic: string) => ExportFile>} by the file's extension */
+export const exportFormats = { jsonl: jsonFile, csv: csvFile };
 
 /** @param {BlobPart[]} parts @param {string} name */
 export function download(parts, name) {

@@ -15,9 +15,8 @@ const stalledStepsMax = 20;
  * @param {string} topic @param {string} path @param {string} extension @param {AbortSignal} signal @param {(records: number) => void} progress
  */
 async function exportSearch(topic, path, extension, signal, progress) {
-  const { head, line } = exportFormats[extension];
-  const lines = [];
-  let [cursor, characters, stalled, left, incomplete] = ['', 0, 0, true, ''];
+  const file = exportFormats[extension](topic);
+  let [cursor, records, stalled, left, incomplete] = ['', 0, 0, true, ''];
   // Records that arrive meanwhile are not waited for. They may come before another partition's old ones, so each has its own end.
   /** @type {Api.Offsets} */
   const offsets = await request('GET', `${topicPath(topic)}/offsets`, undefined, signal);
@@ -28,26 +27,26 @@ async function exportSearch(topic, path, extension, signal, progress) {
     const [partition, offset] = position.split(':').map(Number);
     return backward || offset < (ends.get(partition) ?? Infinity);
   };
-  while (left && lines.length < recordsMax && characters < charactersMax) {
+  while (left && records < recordsMax && file.size() < charactersMax) {
     /** @type {Api.Search} */
-    const step = await request('GET', withParams(path, { cursor, limit: 500, whole: 'true' }), undefined, signal);
+    const step = await request('GET', withParams(path, { cursor, limit: 500, whole: 'true', ...file.params }), undefined, signal);
     for (const found of step.records.filter((r) => !r.marker)) {
-      const own = withParams(`${partitionPath(topic, found.partition)}/records/${found.offset}`, { keyFormat: param('keyFormat'), valueFormat: param('valueFormat') });
-      lines.push(line(topic, found.cut ? await request('GET', own, undefined, signal) : found));
-      characters += lines[lines.length - 1].length;
-      if (characters >= charactersMax) break;
+      const own = withParams(`${partitionPath(topic, found.partition)}/records/${found.offset}`, { keyFormat: param('keyFormat'), valueFormat: param('valueFormat'), ...file.params });
+      file.add(found.cut ? await request('GET', own, undefined, signal) : found);
+      records++;
+      if (file.size() >= charactersMax) break;
     }
     stalled = step.scanned > 0 ? 0 : stalled + 1;
     if (stalled > stalledStepsMax) throw new Error(`Nothing was exported: ${step.missing?.[0] ?? 'the search makes no progress'}`);
     [cursor, left] = [step.cursor, Boolean(step.missing) || step.remaining > 0 && step.cursor.split(',').some(unfinished)];
     incomplete ||= step.undecoded ? ` Records that could not be decoded are not in it, such as ${step.undecoded}.` : '';
-    progress(lines.length);
+    progress(records);
     if (step.missing) await pause(500);
   }
-  if (backward) lines.reverse(); // whoever replays the file needs each key's records in the order of their offsets
-  download([head, ...lines], `${topic}.${extension}`);
-  const cut = left || characters >= charactersMax ? ' That is the limit of an export; quire consume --json has none.' : '';
-  return `Exported ${plural(lines.length, 'record')}.${cut}${incomplete}`;
+  // Whoever replays the file needs each key's records in the order of their offsets.
+  download(file.lines(backward), `${topic}.${extension}`);
+  const cut = left || file.size() >= charactersMax ? ' That is the limit of an export; quire consume has none.' : '';
+  return `Exported ${plural(records, 'record')}.${cut}${incomplete}`;
 }
 
 /** Returns the control that starts or cancels an export, and a note on its state. @param {string} topic @param {string} path of the search */
