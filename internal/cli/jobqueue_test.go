@@ -112,7 +112,8 @@ func TestRedriveChangesNothingThatHappenedLater(t *testing.T) {
 	end := func(how kgo.TransactionEndTry, last string) {
 		must.Succeed(t, till.EndTransaction(t.Context(), how))
 		u.pipe(last+":-", "produce jobs -K :", 0, "")
-		must.Eventually(t, "the transaction has ended", func() bool { return strings.Contains(u.run("consume jobs --show key", 0, ""), last) })
+		ended := func() bool { return strings.Contains(u.run("consume jobs --show key", 0, ""), last) }
+		must.Eventually(t, "the transaction has ended", ended)
 	}
 	u.pipe("deleted:1\nkept:1\nopen:1\n", "produce jobs -K :", 0, "")
 	u.run("produce jobs --tombstone --key deleted", 0, "")

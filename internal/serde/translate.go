@@ -162,7 +162,8 @@ func (t *Translator) checkUnknown(ctx context.Context, f Field, ref schemaRef, t
 	} else if d.Format == Schema || d.Format == JSON || d.JSON == nil {
 		return nil
 	}
-	return fmt.Errorf("the source has no schema %d, and the target would read it by its own schema %[1]d; name the source's registry", ref.id)
+	return fmt.Errorf("the source has no schema %d, and the target would read it by its own schema %[1]d; name the source's registry",
+		ref.id)
 }
 
 // place returns the id of a source's schema in the target.

@@ -79,7 +79,7 @@ func TestBadInput(t *testing.T) {
 	c.want(`PATCH /topics/t/configs {"cleanup.policy":"compact"}`, 200, "")
 	c.want("GET /topics/t/partitions/0/cleaner/preview", 200, `"records":[]`)
 	c.want("POST /topics/t/partitions/0/cleaner", 409, "active segment")
-	c.want("POST /topics/t/partitions/0/records {}", 400, "without key")
+	c.want("POST /topics/t/partitions/0/records {}", 400, "has no key")
 	c.want("GET /groups/-/reset?id=..&to=shift&value=-5", 200, `"offset":0`)
 	c.want(`PUT /groups/-/offsets?id=.. {"offsets":[{"topic":"t","partition":0}]}`, 400, "an offset")
 	c.want("DELETE /groups/-?id=..", 200, "")

@@ -254,5 +254,6 @@ func isFenced(err error) bool {
 }
 
 func fenced(err error) error {
-	return client.NewError(err, "another run of the same job has started, or this one has paused for so long that its transaction was aborted")
+	return client.NewError(err,
+		"another run of the same job has started, or this one has paused for so long that its transaction was aborted")
 }

@@ -131,7 +131,8 @@ func (t *topic) checkAge(timestamp time.Time) error {
 	}
 	at, retention := timestamp.UTC().Format(time.RFC3339), units.FormatDuration(time.Duration(t.retentionMs)*time.Millisecond)
 	if t.configs == nil {
-		return refusef("its timestamp is %s, so by default %w, and you lack DescribeConfigs on topic %s to see whether it keeps more than %s",
+		return refusef("its timestamp is %s, so by default %w, "+
+			"and you lack DescribeConfigs on topic %s to see whether it keeps more than %s",
 			at, ErrExpired, t.name, retention)
 	}
 	return refusef("its timestamp is %s, and topic %s keeps records for %s, so %w", at, t.name, retention, ErrExpired)

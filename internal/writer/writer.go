@@ -132,11 +132,11 @@ func (w *Writer) SeesConfigs() bool { return w.topic.configs != nil }
 func (w *Writer) Number(key string, otherwise int64) int64 { return w.topic.number(key, otherwise) }
 
 // NewProducerID returns an id for WriteAs.
-func NewProducerID(ctx context.Context, a *client.Admin) (int64, error) {
-	ctx, cancel := context.WithTimeout(ctx, defaultPatience)
+func (w *Writer) NewProducerID(ctx context.Context) (int64, error) {
+	ctx, cancel := context.WithTimeout(ctx, w.o.Patience)
 	defer cancel()
-	p, err := requestID(ctx, a, nil)
-	return p.id, client.Needs(err, "Write on the topic")
+	p, err := requestID(ctx, w.logs.Admin, nil)
+	return p.id, client.Needs(err, "Write on topic "+w.topic.name)
 }
 
 // WriteAs continues the sequence of a producer in one partition, to which the next records must go. The leader then also recognises

@@ -3,7 +3,6 @@ package redrive
 import (
 	"context"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -46,17 +45,12 @@ func (w *walk) target(ctx context.Context, topic string) (*target, error) {
 	return w.targets[topic], nil
 }
 
-func newAttempt(ctx context.Context, a *client.Admin, s stretch) (attempt, error) {
-	producer, err := writer.NewProducerID(ctx, a)
-	return attempt{s, producer, time.Now().UnixMilli()}, err
-}
-
 // A delivery decides on the letters of one step, and sends their records.
 type delivery struct {
 	*walk
 	attempt attempt
 	resumes bool
-	begin   func() error // sets attempt, before the first record of a new step is written
+	begin   func(producer int64) error // sets attempt, before the first record of a new step is written
 }
 
 func (d *delivery) deliver(ctx context.Context) error {
@@ -162,7 +156,11 @@ func (p *parcel) takeCopy(ctx context.Context, l *letter, why absence) error {
 func (p *parcel) write(ctx context.Context, l *letter, r *record.Record, codec record.Codec) error {
 	if !p.started && p.sends {
 		if p.attempt == (attempt{}) {
-			if err := p.begin(); err != nil {
+			producer, err := p.target.NewProducerID(ctx)
+			if err == nil {
+				err = p.begin(producer)
+			}
+			if err != nil {
 				return err
 			}
 		}

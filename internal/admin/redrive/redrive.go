@@ -155,10 +155,8 @@ func (w *walk) step(ctx context.Context, partition client.TopicPartition, p *pro
 		return s.from, err
 	}
 	d := delivery{walk: w, attempt: p.pending, resumes: resumes}
-	d.begin = func() (err error) { // also shows that the run can keep its progress. keeps I8
-		if p.pending, err = newAttempt(ctx, w.Admin, s); err != nil {
-			return err
-		}
+	d.begin = func(producer int64) error { // also shows that the run can keep its progress. keeps I8
+		p.pending = attempt{s, producer, time.Now().UnixMilli()}
 		d.attempt = p.pending
 		return w.commit(ctx, partition, *p)
 	}

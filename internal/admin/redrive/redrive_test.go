@@ -198,7 +198,8 @@ func newFakeCluster(random *rand.Rand) (_ *fakeCluster, failed map[int64]bool) {
 // isDue says whether a job has to be sent back, by the log before any run.
 func (c *fakeCluster) isDue(n int64, copies bool) bool {
 	isValid := func(n int64) bool {
-		return n < jobCount && slices.ContainsFunc(c.logs["jobs"].records, func(r fakeRecord) bool { return int64(r.Offset) == n && !r.aborted })
+		isIt := func(r fakeRecord) bool { return int64(r.Offset) == n && !r.aborted }
+		return n < jobCount && slices.ContainsFunc(c.logs["jobs"].records, isIt)
 	}
 	if n < c.logs["jobs"].start {
 		return copies && !c.compacted && !c.refused[n]

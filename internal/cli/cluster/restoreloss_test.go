@@ -9,7 +9,6 @@ import (
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
-	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/writer"
 )
 
@@ -66,12 +65,10 @@ func TestRestoreLossAsksToWaitOnlyForAnOpenTransaction(t *testing.T) {
 }
 
 func TestPrintedRecordsTellNullFromEmpty(t *testing.T) {
-	b := record.NewBuilder()
-	b.Add(record.Record{Key: []byte("k")})
-	b.Add(record.Record{Value: []byte{}})
 	var out strings.Builder
 	c := clusterCommand{env: command.Env{Stdout: &out}}
-	must.Succeed(t, c.printRecords(must.Get(b.Batch(nil))))
+	c.printRecord(&record.Record{Key: []byte("k")})
+	c.printRecord(&record.Record{Value: []byte{}})
 	for _, want := range []string{`key="k" value=null`, `key=null value=""`} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("%q lacks %s", out.String(), want)

@@ -28,6 +28,11 @@ func (c *Connection) Admin(ctx context.Context) (*client.Admin, error) {
 	if err != nil {
 		return nil, err
 	}
+	if c.ClientID != "" {
+		props := client.Properties{"client.id": c.ClientID}
+		maps.Copy(props, t.props)
+		t.props = props
+	}
 	_, given := c.Timeout()
 	return t.admin(ctx, c.limit(), given)
 }

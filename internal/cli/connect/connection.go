@@ -28,6 +28,9 @@ const (
 
 // A Connection is how one of quire's own commands finds its cluster.
 type Connection struct {
+	// ClientID, unless it is "", replaces the default of client.id.
+	ClientID string
+
 	flags                  *pflag.FlagSet
 	servers, file, profile *string
 	timeout                *time.Duration // nil if the command has no such flag, or its own

@@ -48,7 +48,8 @@ func (e *eraseCommand) checkTombstones(ctx context.Context, r *erasedkeys.Reques
 
 func (e *eraseCommand) writeTombstones(ctx context.Context, tombstones []tombstone) error {
 	if err := e.sendTombstones(ctx, tombstones); err != nil {
-		return fmt.Errorf("not all tombstones were written, and a second run finds no key: write them with quire produce --tombstone: %w", err)
+		return fmt.Errorf("not all tombstones were written, and a second run finds no key: "+
+			"write them with quire produce --tombstone: %w", err)
 	}
 	fmt.Fprintf(e.out, "Wrote %s. A tombstone holds its key until delete.retention.ms has passed, and the report does not count it.\n",
 		command.Count(int64(len(tombstones)), "tombstone"))

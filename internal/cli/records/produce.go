@@ -57,6 +57,7 @@ func Produce(env command.Env) *cobra.Command {
 		ValidArgsFunction: command.ByPosition(connect.CompleteTopics),
 	}
 	conn, f := connect.FlagsWithStepTimeout(c), &feed{stderr: env.Stderr}
+	conn.ClientID = "quire-produce"
 	f.input = input{stdout: env.Stdout, stderr: env.Stderr, writeJSON: f.writeJSON}
 	f.to = destination{stderr: env.Stderr, explain: f.explain}
 	headers := c.Flags().StringArrayP("header", "H", nil, "add the header `KEY=VALUE`; may be repeated")
