@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/serde"
@@ -35,7 +35,7 @@ type feed struct {
 	ctx            context.Context // ends with a second signal
 
 	// mu guards the fields below, which the goroutine that reads shares with the one that flushes.
-	mu              sync.Mutex
+	mu              lock.Mutex
 	writer          *writer.Writer
 	ended           bool
 	keys, values    serde.Reconciler
