@@ -72,7 +72,11 @@ func (t *topic) describe(ctx context.Context, l *logs.Reader, name string) error
 	if logs.Denies(described, kmsg.ACLOperationDescribeConfigs) {
 		return nil
 	}
-	configs, err := l.Admin.Configs(ctx, kmsg.ConfigResourceTypeTopic, name)
+	var configs []kmsg.DescribeConfigsResponseResourceConfig
+	err = repeat(ctx, func() (err error) { // another broker may answer, which does not know a new topic yet
+		configs, err = l.Admin.Configs(ctx, kmsg.ConfigResourceTypeTopic, name)
+		return err
+	})
 	if client.IsDenied(err) {
 		return nil
 	} else if err != nil {

@@ -227,11 +227,10 @@ func (i *importer) makeTopic(ctx context.Context, jobs []importJob) error {
 	for _, job := range jobs {
 		needed = max(needed, job.partition+1)
 	}
-	details, err := admin.ListTopics(ctx, i.topic)
+	d, err := describeTopic(ctx, admin, i.topic)
 	if err != nil {
 		return err
 	}
-	d := details[i.topic]
 	switch {
 	case errors.Is(d.Err, kerr.UnknownTopicOrPartition) || d.Topic == "":
 		_, err := admin.CreateTopic(ctx, needed, -1, nil, i.topic)
@@ -242,6 +241,18 @@ func (i *importer) makeTopic(ctx context.Context, jobs []importJob) error {
 		return fmt.Errorf("topic %s has %d partitions, and %d are needed", i.topic, len(d.Partitions), needed)
 	}
 	return nil
+}
+
+// describeTopic asks again while a broker answers that is behind with its metadata.
+func describeTopic(ctx context.Context, admin *kadm.Client, name string) (d kadm.TopicDetail, _ error) {
+	err := client.Retry{}.Do(ctx, func() error {
+		details, err := admin.ListTopics(ctx, name)
+		if d = details[name]; err == nil && errors.Is(d.Err, kerr.LeaderNotAvailable) {
+			return client.Transientf("topic %s: %w", name, d.Err)
+		}
+		return err
+	})
+	return d, err
 }
 
 // An importedAt is the place of the last message that is in the topic.

@@ -60,6 +60,16 @@ func (e *copyEnd) close() {
 
 // describe looks the topic up, which need not exist.
 func (e *copyEnd) describe(ctx context.Context) error {
+	return client.Retry{}.Do(ctx, func() error {
+		err := e.describeOnce(ctx)
+		if client.Is(err, kerr.LeaderNotAvailable, kerr.UnknownTopicOrPartition) { // a broker is behind with its metadata
+			return client.Transient(err)
+		}
+		return err
+	})
+}
+
+func (e *copyEnd) describeOnce(ctx context.Context) error {
 	v, err := e.admin.View(ctx, e.name)
 	if err != nil {
 		return err

@@ -39,19 +39,12 @@ func (l *Reader) Topic(ctx context.Context, name string) (*kmsg.MetadataResponse
 	if t != nil {
 		return t, nil
 	}
-	req := client.NewMetadataRequest([]string{name})
-	req.IncludeTopicAuthorizedOperations = true
-	meta, err := client.Call[*kmsg.MetadataResponse](ctx, l.Admin, "describeTopics", req)
+	err := client.Retry{}.Do(ctx, func() (err error) {
+		t, err = l.describe(ctx, name)
+		return err
+	})
 	if err != nil {
 		return nil, err
-	}
-	if len(meta.Topics) != 1 {
-		return nil, fmt.Errorf("the broker described %d topics instead of one", len(meta.Topics))
-	}
-	t = &meta.Topics[0]
-	err = client.BrokerError(t.ErrorCode, nil)
-	if err != nil && !client.Is(err, kerr.UnknownTopicOrPartition, kerr.InvalidTopicException) {
-		return nil, client.Needs(err, "Describe on topic "+name)
 	}
 	slices.SortFunc(t.Partitions, func(a, b kmsg.MetadataResponseTopicPartition) int { return cmp.Compare(a.Partition, b.Partition) })
 	l.mu.Lock()
@@ -61,6 +54,25 @@ func (l *Reader) Topic(ctx context.Context, name string) (*kmsg.MetadataResponse
 	}
 	l.topics[name] = t
 	return t, nil
+}
+
+func (l *Reader) describe(ctx context.Context, name string) (*kmsg.MetadataResponseTopic, error) {
+	req := client.NewMetadataRequest([]string{name})
+	req.IncludeTopicAuthorizedOperations = true
+	meta, err := client.Call[*kmsg.MetadataResponse](ctx, l.Admin, "describeTopics", req)
+	if err != nil {
+		return nil, err
+	}
+	if len(meta.Topics) != 1 {
+		return nil, fmt.Errorf("the broker described %d topics instead of one", len(meta.Topics))
+	}
+	switch err := client.BrokerError(meta.Topics[0].ErrorCode, nil); {
+	case client.Is(err, kerr.LeaderNotAvailable): // the broker is behind, and cannot tell whether the topic exists
+		return nil, client.Transient(err)
+	case err != nil && !client.Is(err, kerr.UnknownTopicOrPartition, kerr.InvalidTopicException):
+		return nil, client.Needs(err, "Describe on topic "+name)
+	}
+	return &meta.Topics[0], nil
 }
 
 // Forget makes Topic ask the cluster again.
