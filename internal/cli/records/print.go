@@ -82,7 +82,9 @@ func (p *printer) open(stdout io.Writer, d *decoder) (err error) {
 		return nil
 	}
 	if p.withMark {
-		p.out.WriteString(textfile.Mark)
+		if _, err := p.out.WriteString(textfile.Mark); err != nil {
+			return err
+		}
 	}
 	p.export, err = table.NewExport(p.writeLine, p.fields, p.valueFields)
 	return err
@@ -116,8 +118,7 @@ func (p *printer) take(ctx context.Context, r *kgo.Record, decoded *serde.Decode
 		return p.addRow(r, key, value)
 	}
 	if !p.asJSON {
-		p.writeFields(r, key, value)
-		return nil
+		return p.writeFields(r, key, value)
 	}
 	j := toJSON(r)
 	j.DecodedKey, j.DecodedValue = key, value
@@ -137,48 +138,49 @@ func (p *printer) addRow(r *kgo.Record, key, value []byte) error {
 	return p.export.Add(&s)
 }
 
-// writeFields prints the fields of a record, with the JSON of its key and value unless that is nil. flush reports a failed write.
-func (p *printer) writeFields(r *kgo.Record, key, value []byte) {
+// writeFields prints the fields of a record, with the JSON of its key and value unless that is nil.
+func (p *printer) writeFields(r *kgo.Record, key, value []byte) error {
+	line := p.out.AvailableBuffer()
 	for i, field := range p.fields {
 		if i > 0 {
-			p.out.WriteByte('\t')
+			line = append(line, '\t')
 		}
 		switch field {
 		case "topic":
-			p.out.WriteString(r.Topic)
+			line = append(line, r.Topic...)
 		case "partition":
-			p.out.WriteString(strconv.Itoa(int(r.Partition)))
+			line = strconv.AppendInt(line, int64(r.Partition), 10)
 		case "offset":
-			p.out.WriteString(strconv.FormatInt(r.Offset, 10))
+			line = strconv.AppendInt(line, r.Offset, 10)
 		case "time":
-			p.out.WriteString(r.Timestamp.UTC().Format("2006-01-02T15:04:05.000Z"))
+			line = r.Timestamp.UTC().AppendFormat(line, "2006-01-02T15:04:05.000Z")
 		case "headers":
 			var pairs []string
 			for _, h := range r.Headers {
 				pairs = append(pairs, h.Key+"="+string(h.Value))
 			}
-			p.out.WriteString(command.Printable(strings.Join(pairs, ",")))
+			line = append(line, command.Printable(strings.Join(pairs, ","))...)
 		case "key":
-			p.writeBytes(key, r.Key)
+			line = p.appendBytes(line, key, r.Key)
 		case "value":
-			p.writeBytes(value, r.Value)
+			line = p.appendBytes(line, value, r.Value)
 		}
 	}
-	p.out.WriteByte('\n')
+	_, err := p.out.Write(append(line, '\n'))
+	return err
 }
 
-func (p *printer) writeBytes(decoded, b []byte) {
+func (p *printer) appendBytes(line, decoded, b []byte) []byte {
 	if decoded != nil {
 		b = decoded
 	}
 	switch {
 	case b == nil:
-		p.out.WriteString("null")
+		return append(line, "null"...)
 	case len(p.fields) > 1: // a record stays on its line, and a field in its column
-		p.out.WriteString(command.Printable(string(b)))
+		return append(line, command.Printable(string(b))...)
 	case p.escape:
-		p.out.WriteString(command.PrintableExcept(string(b), "\n\t"))
-	default:
-		p.out.Write(b)
+		return append(line, command.PrintableExcept(string(b), "\n\t")...)
 	}
+	return append(line, b...)
 }
