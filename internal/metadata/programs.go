@@ -14,7 +14,7 @@ func hasQuiresRules(features []FeatureRange) bool {
 	return slices.Contains(features, RangeOf(private.RulesFeature))
 }
 
-// HasQuiresRules reports whether the broker runs this release or the previous one.
+// HasQuiresRules reports whether the broker runs Quire 0.6.0 or later.
 func (b *Broker) HasQuiresRules() bool { return hasQuiresRules(b.Features) }
 
 // HasQuiresRules reports the same of a node in either role. A controller that has not registered may have them.
@@ -46,10 +46,14 @@ func (i *Image) allControllers(holds func([]FeatureRange) bool) bool {
 }
 
 // OldestPeerRelease is the oldest release whose nodes can run beside this one's.
-const OldestPeerRelease = "0.6.0"
+const OldestPeerRelease = "0.8.0"
 
-// TooOld reports whether a node with these features runs a release before OldestPeerRelease.
-func TooOld(features []FeatureRange) bool { return runsQuire(features) && !hasQuiresRules(features) }
+// TooOld reports whether a node with these features runs a release before OldestPeerRelease. The controllers of 0.6.0 and 0.7.0
+// announce what later ones do, so only their brokers show those releases.
+func TooOld(features []FeatureRange) bool {
+	has := func(f private.Feature) bool { return slices.Contains(features, RangeOf(f)) }
+	return runsQuire(features) && (!hasQuiresRules(features) || (has(private.PingFeature) && !has(private.GroupsFeature)))
+}
 
 func runsQuire(features []FeatureRange) bool {
 	return slices.ContainsFunc(features, func(f FeatureRange) bool { return strings.HasPrefix(f.Name, private.FeaturePrefix) })

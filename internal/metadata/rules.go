@@ -6,7 +6,7 @@ import "slices"
 // which a migration needs, a log starts where its files do.
 // In the packages replica and controller, only the files kafkarules.go ask which rules apply.
 type Rules struct {
-	// OtherNodes are the brokers and voters that last ran Kafka or a release before OldestPeerRelease, ascending.
+	// OtherNodes are the brokers and voters that last ran Kafka or a release before 0.6.0, ascending.
 	OtherNodes []int32
 	// OldMetadata means that metadata.version is below DirectoriesLevel.
 	OldMetadata bool

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
+	"net/url"
 	"slices"
 	"time"
 
@@ -20,11 +22,11 @@ import (
 )
 
 // A node does not start beside one that runs a release before metadata.OldestPeerRelease. The metadata says which nodes may, but they
-// may have stopped or been upgraded since. So the node sends them a request on which those releases close the connection.
+// may have stopped or been upgraded since. So the node sends them a request that those releases do not know.
 
 const (
 	releaseCheckTimeout = 3 * time.Second
-	// releaseChecks is how many connections must close, because one may break for another reason.
+	// releaseChecks is how many connections must show it, because one may break for another reason.
 	releaseChecks = 3
 )
 
@@ -80,11 +82,11 @@ func (d *formattedDirs) checkRelease(ctx context.Context, dialer *peer.Dialer, a
 		address, metadata.OldestPeerRelease)
 }
 
-// answersAsOlderRelease first makes sure that the node runs Quire, and accepts this one's requests.
+// answersAsOlderRelease is false for Kafka, and for a node that does not accept this one's requests.
 func (d *formattedDirs) answersAsOlderRelease(ctx context.Context, conn *peer.Conn) bool {
 	if conn.Serves(kmsg.Metadata) {
-		_, err := conn.Request(ctx, &private.Message{APIKey: private.AdminKey, Body: []byte("/livez")})
-		return err == nil && closesOn(ctx, conn, &private.Message{APIKey: private.LinkKey})
+		_, status, err := private.ReadAdminResponse(conn.Request(ctx, private.AdminRequest("/clients", url.Values{"local": {"true"}})))
+		return err == nil && status == http.StatusNotFound
 	}
 	fetch := kmsg.NewPtrFetchRequest()
 	fetch.ClusterID = &d.clusterID
@@ -92,11 +94,9 @@ func (d *formattedDirs) answersAsOlderRelease(ctx context.Context, conn *peer.Co
 	if err != nil || conn.Serves(kmsg.Vote) {
 		return false
 	}
-	refused := resp.ErrorCode == kerr.ClusterAuthorizationFailed.Code || resp.ErrorCode == kerr.InconsistentClusterID.Code
-	return !refused && closesOn(ctx, conn, &private.Message{APIKey: private.LimitsKey, Body: []byte("{}")})
-}
-
-func closesOn(ctx context.Context, conn *peer.Conn, req kmsg.Request) bool {
-	_, err := conn.Request(ctx, req)
+	if resp.ErrorCode == kerr.ClusterAuthorizationFailed.Code || resp.ErrorCode == kerr.InconsistentClusterID.Code {
+		return false
+	}
+	_, err = conn.Request(ctx, &private.Message{APIKey: private.LimitsKey, Body: []byte("{}")})
 	return errors.Is(err, io.EOF)
 }

@@ -87,7 +87,7 @@ func TestANodeStartsOnlyOnceOlderReleasesHaveStopped(t *testing.T) {
 			switch {
 			case !c.refused && !errors.Is(err, context.Canceled):
 				t.Errorf("the node has not begun to join: %v", err)
-			case c.refused && (err == nil || !strings.Contains(err.Error(), other+" runs a release of Quire before 0.6.0")):
+			case c.refused && (err == nil || !strings.Contains(err.Error(), other+" runs a release of Quire before 0.8.0")):
 				t.Errorf("the start ends with %v", err)
 			case c.refused && !maps.Equal(t.contents(dir), before):
 				t.Error("the refused start has changed files")

@@ -32,9 +32,14 @@ func TestAControllerOfAnOlderReleaseIsNotRegistered(t *testing.T) {
 
 func TestABrokerOfAnOlderReleaseIsNotRegistered(t *testing.T) {
 	scenario(t, func(c *cluster) {
-		resp := c.askActive(foreignRegistration(9, private.PingFeature)).(*kmsg.BrokerRegistrationResponse)
-		if _, hasLimits := c.partition("t").Limits(); resp.ErrorCode != kerr.UnsupportedVersion.Code || !hasLimits {
-			t.Errorf("the answer is %v, and the partition has limits: %v", kerr.ErrorForCode(resp.ErrorCode), hasLimits)
+		for release, features := range map[string][]private.Feature{
+			"0.5.0": {private.PingFeature},
+			"0.7.0": {private.PingFeature, private.RulesFeature},
+		} {
+			resp := c.askActive(foreignRegistration(9, features...)).(*kmsg.BrokerRegistrationResponse)
+			if _, hasLimits := c.partition("t").Limits(); resp.ErrorCode != kerr.UnsupportedVersion.Code || !hasLimits {
+				t.Errorf("%s gets %v, and the partition has limits: %v", release, kerr.ErrorForCode(resp.ErrorCode), hasLimits)
+			}
 		}
 	})
 }
