@@ -60,6 +60,9 @@ func BenchmarkVolumeLatency(b *testing.B) {
 			java.do(c, "open", c.nodes[0].addr, "t")
 			defer java.do(c, "close")
 			java.pace(c, perSecond, 3*time.Second)
+			if c.isKafka {
+				java.pace(c, perSecond, time.Duration(*warmUps)**volumeTime) // compiles its code
+			}
 			p50, p99 := java.pace(c, perSecond, *volumeTime)
 			return []figure{{"p50 ms", p50}, {"p99 ms", p99}}
 		})
