@@ -19,11 +19,14 @@ const (
 	pacerRest = time.Second
 	// turnWaitMax bounds the wait for a step of other work, whose file may hang.
 	turnWaitMax = time.Second
+	// giveWayMax bounds the wait for the fsyncs of others, so that a busy disk still takes steps.
+	giveWayMax = 2 * stepTime
 )
 
 // A Pacer bounds what background work has in the queue of one Disk. A nil Pacer lets all steps run at once. keeps I6
 type Pacer struct {
-	turn chan struct{} // holds a token during a step
+	turn  chan struct{} // holds a token during a step
+	syncs *calls        // of the Disk
 
 	mu        lock.Mutex // guards the fields below
 	size      int64
@@ -75,6 +78,7 @@ func (s *Step) Begin() {
 	select {
 	case s.pacer.turn <- struct{}{}:
 		s.hasTurn = true
+		s.pacer.giveWay()
 	case <-time.After(turnWaitMax):
 	}
 	s.began = time.Now()
@@ -82,6 +86,13 @@ func (s *Step) Begin() {
 		s.pacer.mu.Lock()
 		defer s.pacer.mu.Unlock()
 		s.pacer.sinceLast = 0
+	}
+}
+
+// giveWay waits for the fsyncs that are running. Each makes several writes in turn, and would otherwise wait for a step with each.
+func (p *Pacer) giveWay() {
+	for began := time.Now(); p.syncs.oldest() > time.Since(began) && time.Since(began) < giveWayMax; {
+		time.Sleep(time.Millisecond)
 	}
 }
 

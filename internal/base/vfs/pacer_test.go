@@ -73,6 +73,46 @@ func TestStepsFollowTheDisk(t *testing.T) {
 	}
 }
 
+// An fsync writes the data, the file system's journal, and then the journal's commit record.
+func TestAnFsyncMeetsOneStep(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d, model := Watch(NewMem(), "/a").Disk("/a"), &modelDisk{bytesPerSecond: 20e6, latency: time.Millisecond}
+		var share float64
+		var beside sync.WaitGroup
+		beside.Go(func() { share = model.work(d.Pacer(), 10*time.Second) })
+		var longest time.Duration
+		for end := time.Now().Add(10 * time.Second); time.Now().Before(end); time.Sleep(7 * time.Millisecond) {
+			began := time.Now()
+			must.Succeed(t, d.sync(func() error {
+				for range 3 {
+					model.write(4096)
+				}
+				return nil
+			}))
+			longest = max(longest, time.Since(began))
+		}
+		beside.Wait()
+		if longest > stepTime*3/2 || share < 0.85 {
+			t.Errorf("an fsync took %v, and the steps got %.2f of the disk", longest, share)
+		}
+	})
+}
+
+func TestAnFsyncThatHangsDelaysAStepForABoundedTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d, hangs := Watch(NewMem(), "/a").Disk("/a"), make(chan error)
+		defer close(hangs)
+		go func() { must.Succeed(t, d.sync(func() error { return <-hangs })) }()
+		time.Sleep(time.Millisecond)
+		began, step := time.Now(), d.Pacer().Next()
+		step.Begin()
+		step.End(step.Bytes)
+		if waited := time.Since(began); waited != giveWayMax {
+			t.Errorf("the step waited for %v", waited)
+		}
+	})
+}
+
 func TestStepsBeginSmallAfterAPause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, slower := newPacer(), &modelDisk{bytesPerSecond: 10e6}

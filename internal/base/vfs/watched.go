@@ -23,7 +23,7 @@ func Watch(fsys FS, dirs ...string) *Watched {
 		d.syncs.init()
 		d.queries.init()
 		d.usage.lastErr = errNoUsageYet
-		d.pacer.turn = make(chan struct{}, 1)
+		d.pacer.turn, d.pacer.syncs = make(chan struct{}, 1), &d.syncs
 		w.disks = append(w.disks, d)
 	}
 	return w
