@@ -33,5 +33,6 @@
 //	I24 under Quire's rules, no replica removes a record unless the metadata permits it; a follower proposes that only
 //	    after its leader has confirmed its log
 //	I25 a follower whose log ends below PurgedTo appends to it only in the leader epoch in which it was empty
-//	I26 a replica that is outside the ISR and behind shares no fetcher with one that clients wait for, but for a first small read
+//	I26 a replica that is behind, and that its leader can neither have in the ISR nor be adding to it, shares no fetcher with one that
+//	    clients wait for, but for a first small read
 package replica
