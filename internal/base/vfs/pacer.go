@@ -20,7 +20,9 @@ const (
 	// turnWaitMax bounds the wait for a step of other work, whose file may hang.
 	turnWaitMax = time.Second
 	// giveWayMax bounds the wait for the fsyncs of others, so that a busy disk still takes steps.
-	giveWayMax = 2 * stepTime
+	giveWayMax = 4 * stepTime
+	// followUpTime is enough for a follower to fetch and append the records that have waited for its last fsync.
+	followUpTime = 3 * time.Millisecond
 )
 
 // A Pacer bounds what background work has in the queue of one Disk. A nil Pacer lets all steps run at once. keeps I6
@@ -89,11 +91,25 @@ func (s *Step) Begin() {
 	}
 }
 
-// giveWay waits for the fsyncs that are running. Each makes several writes in turn, and would otherwise wait for a step with each.
+// giveWay waits for the fsyncs that are running, because each makes several writes in turn. It then waits for those that follow at once,
+// whose records have queued behind them. So a record meets one step.
 func (p *Pacer) giveWay() {
-	for began := time.Now(); p.syncs.oldest() > time.Since(began) && time.Since(began) < giveWayMax; {
+	end := time.Now().Add(giveWayMax)
+	if p.awaitSyncs(end) {
+		time.Sleep(followUpTime)
+		p.awaitSyncs(end)
+	}
+}
+
+// awaitSyncs waits for the fsyncs that have begun, and reports whether there were some that ended in time.
+func (p *Pacer) awaitSyncs(end time.Time) (ended bool) {
+	for began := time.Now(); p.syncs.oldest() > time.Since(began); ended = true {
+		if !time.Now().Before(end) {
+			return false
+		}
 		time.Sleep(time.Millisecond)
 	}
+	return ended
 }
 
 // End is called when the disk has written the step's bytes.

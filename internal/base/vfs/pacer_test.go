@@ -73,27 +73,30 @@ func TestStepsFollowTheDisk(t *testing.T) {
 	}
 }
 
-// An fsync writes the data, the file system's journal, and then the journal's commit record.
-func TestAnFsyncMeetsOneStep(t *testing.T) {
+// A record waits for the running fsync, and then for its own. Each writes the data, the file system's journal, and its commit record.
+func TestARecordMeetsOneStep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d, model := Watch(NewMem(), "/a").Disk("/a"), &modelDisk{bytesPerSecond: 20e6, latency: time.Millisecond}
 		var share float64
 		var beside sync.WaitGroup
 		beside.Go(func() { share = model.work(d.Pacer(), 10*time.Second) })
 		var longest time.Duration
-		for end := time.Now().Add(10 * time.Second); time.Now().Before(end); time.Sleep(7 * time.Millisecond) {
+		for end := time.Now().Add(10 * time.Second); time.Now().Before(end); time.Sleep(17 * time.Millisecond) {
 			began := time.Now()
-			must.Succeed(t, d.sync(func() error {
-				for range 3 {
-					model.write(4096)
-				}
-				return nil
-			}))
+			for range 2 {
+				time.Sleep(time.Millisecond)
+				must.Succeed(t, d.sync(func() error {
+					for range 3 {
+						model.write(4096)
+					}
+					return nil
+				}))
+			}
 			longest = max(longest, time.Since(began))
 		}
 		beside.Wait()
-		if longest > stepTime*3/2 || share < 0.85 {
-			t.Errorf("an fsync took %v, and the steps got %.2f of the disk", longest, share)
+		if longest > stepTime*3/2 || share < 0.8 {
+			t.Errorf("a record waited for %v, and the steps got %.2f of the disk", longest, share)
 		}
 	})
 }
