@@ -207,10 +207,24 @@ func (x *Reconciler) subjectsOf(ctx context.Context, r *Registry, ref schemaRef)
 }
 
 // versionsOf returns none for a subject that does not exist.
-func (x *Reconciler) versionsOf(ctx context.Context, r *Registry, subject string) (versions []version, _ error) {
+func (x *Reconciler) versionsOf(ctx context.Context, r *Registry, subject string) ([]version, error) {
 	if known, ok := x.versions[subject]; ok || r == nil {
 		return known, nil
 	}
+	versions, err := r.latestVersions(ctx, subject, versionsTried)
+	if err != nil {
+		return nil, err
+	}
+	const subjectsKept = 16
+	if x.versions == nil || len(x.versions) == subjectsKept {
+		x.versions = map[string][]version{}
+	}
+	x.versions[subject] = versions
+	return versions, nil
+}
+
+// latestVersions returns the usable ones among the latest versions of a subject, the newest first.
+func (r *Registry) latestVersions(ctx context.Context, subject string, most int) (versions []version, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, loadTimeout)
 	defer cancel()
 	numbers, err := r.client.SubjectVersions(ctx, subject)
@@ -218,7 +232,7 @@ func (x *Reconciler) versionsOf(ctx context.Context, r *Registry, subject string
 		return nil, registryError(err, "subject "+subject)
 	}
 	slices.Sort(numbers)
-	for _, number := range slices.Backward(numbers[max(len(numbers)-versionsTried, 0):]) {
+	for _, number := range slices.Backward(numbers[max(len(numbers)-most, 0):]) {
 		s, err := r.subjectVersion(ctx, subject, number)
 		if err != nil {
 			return nil, err
@@ -230,11 +244,6 @@ func (x *Reconciler) versionsOf(ctx context.Context, r *Registry, subject string
 			versions = append(versions, version{s.ID, compiled.codec})
 		}
 	}
-	const subjectsKept = 16
-	if x.versions == nil || len(x.versions) == subjectsKept {
-		x.versions = map[string][]version{}
-	}
-	x.versions[subject] = versions
 	return versions, nil
 }
 

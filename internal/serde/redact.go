@@ -16,9 +16,9 @@ import (
 
 // A Redaction drops or replaces fields of values that are JSON, or that name a schema. It is not safe for concurrent use. keeps I6
 type Redaction struct {
-	edits      []*edit
-	ignoreCase bool
-	survey     FieldSurvey
+	edits  []*edit
+	names  *fieldNames
+	survey FieldSurvey
 }
 
 // An edit drops or replaces what a path leads to. Like the path of a Filter, it goes into every item of an array.
@@ -39,8 +39,8 @@ var (
 )
 
 // ParseRedaction reads the fields to drop, and replacements of the form FIELD=VALUE. It returns nil if there are none.
-func ParseRedaction(drops, sets []string, ignoreCase bool) (*Redaction, error) {
-	x := &Redaction{ignoreCase: ignoreCase}
+func ParseRedaction(drops, sets []string) (*Redaction, error) {
+	x := &Redaction{names: newFieldNames()}
 	for i, text := range slices.Concat(drops, sets) {
 		m, isDrop := editPattern().FindStringSubmatch(text), i < len(drops)
 		switch {
@@ -54,7 +54,7 @@ func ParseRedaction(drops, sets []string, ignoreCase bool) (*Redaction, error) {
 			return nil, fmt.Errorf("%.60q names no field", text)
 		}
 		for _, other := range x.edits {
-			if n := min(len(e.path), len(other.path)); slices.EqualFunc(e.path[:n], other.path[:n], x.isNamed) {
+			if n := min(len(e.path), len(other.path)); slices.EqualFunc(e.path[:n], other.path[:n], x.names.same) {
 				return nil, fmt.Errorf("the fields %s and %s overlap: give only one of them", pathText(other.path), pathText(e.path))
 			}
 		}
@@ -64,10 +64,6 @@ func ParseRedaction(drops, sets []string, ignoreCase bool) (*Redaction, error) {
 		return nil, nil
 	}
 	return x, nil
-}
-
-func (x *Redaction) isNamed(name, wanted string) bool {
-	return name == wanted || (x.ignoreCase && strings.EqualFold(name, wanted))
 }
 
 // Unmatched returns a sentence about the first field that no value has had so far, or "". It may suggest the name of another field.
@@ -102,6 +98,9 @@ func (x *Redaction) Apply(ctx context.Context, r *Registry, f Field) ([]byte, er
 	s, err := r.schema(ctx, ref)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrUnreadable, err)
+	}
+	if err := x.names.learn(ctx, r, ref, s.codec, f); err != nil {
+		return nil, err
 	}
 	edited, err := x.editPayload(s.codec, payload)
 	if err != nil {
@@ -148,7 +147,7 @@ func (x *Redaction) surveyNames(text func() []byte) {
 	if x.survey.Records >= suggestFromRecords || x.Unmatched() == "" {
 		return
 	}
-	f := &Filter{ignoreCase: x.ignoreCase}
+	f := &Filter{ignoreCase: true}
 	for _, e := range x.edits {
 		f.conditions = append(f.conditions, condition{path: e.path})
 	}
@@ -183,7 +182,7 @@ func (x *Redaction) appendEdited(dst []byte, v gjson.Result, e *edit, path []str
 	}
 	dst = append(dst, '{')
 	for name, member := range v.ForEach { // a name may be repeated
-		isOnPath := x.isNamed(name.Str, path[0])
+		isOnPath := x.names.same(name.Str, path[0])
 		isField := isOnPath && len(path) == 1
 		if e.matched = e.matched || isField; isField && e.drops {
 			continue

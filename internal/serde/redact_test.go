@@ -23,7 +23,7 @@ func redaction(edits string) *Redaction {
 			drops = append(drops, e)
 		}
 	}
-	return must.Get(ParseRedaction(drops, sets, false))
+	return must.Get(ParseRedaction(drops, sets))
 }
 
 func registerPeople(f fake) {
@@ -46,6 +46,7 @@ func TestRedaction(t *testing.T) {
 			`{"a":[{"c":1.10},[{}],3],"b":12345678901234567890}`},
 		{"", `"x.y" a=0 b=0 c=null d=x e={"f":1} absent=1`, `{"x.y":"SECRET","a":"SECRET","b":7,"c":"SECRET","d":7,"e":[]}`,
 			`{"a":"0","b":0,"c":null,"d":"x","e":{"f":1}}`},
+		{"", "c.mail", `{"C":{"Mail":"SECRET","mails":1}}`, `{"C":{"mails":1}}`},
 		{"", "a", `SECRET`, "it is not JSON"},
 		{"", "a", `{"a":"SECRET"`, "it is not JSON"},
 		{"", "a.b", `{"a":"{\"b\":\"SECRET\"}"}`, "holds JSON of its own"},
@@ -69,6 +70,35 @@ func TestRedaction(t *testing.T) {
 		}
 		if !strings.Contains(got, c.want) || strings.Contains(got+string(edited), "SECRET") {
 			t.Errorf("%s of %s %s: got %s in %q, want %s", c.edits, c.subject, c.value, got, edited, c.want)
+		}
+	}
+}
+
+func TestRedactionFindsAFieldByEachOfItsNames(t *testing.T) {
+	avro := func(field string) string {
+		return `{"type":"record","name":"P","fields":[{"name":"id","type":"string"},{"type":["null","string"],` + field + `}]}`
+	}
+	proto := func(name string) string {
+		return `syntax = "proto3"; message P { string id = 1; string ` + name + ` = 2; }`
+	}
+	names := []string{"email", "mail", "contact"}
+	for format, versions := range map[sr.SchemaType][]string{
+		sr.TypeAvro:     {avro(`"name":"email"`), avro(`"name":"mail","aliases":["email"]`), avro(`"name":"contact","aliases":["mail"]`)},
+		sr.TypeProtobuf: {proto("email"), proto("mail"), proto("contact")},
+	} {
+		f, values := newFake(t), [][]byte{}
+		for i, text := range versions {
+			f.register("people-value", format, text)
+			encoder := must.Get(f.client.Encoder(t.Context(), "people-value", ""))
+			values = append(values, must.Get(encoder.Encode([]byte(`{"id":"KEPT","`+names[i]+`":"SECRET"}`))))
+		}
+		for _, name := range append(names, "MAIL") {
+			for i, value := range values {
+				got, err := redaction(name).Apply(t.Context(), f.client, Field{Data: value})
+				if err != nil || bytes.Contains(got, []byte("SECRET")) || !bytes.Contains(got, []byte("KEPT")) {
+					t.Errorf("version %d of %v without %s is %q, %v", i+1, format, name, got, err)
+				}
+			}
 		}
 	}
 }
@@ -110,7 +140,7 @@ func TestRedactionNamesAFieldThatMatchesNothing(t *testing.T) {
 		t.Error(got)
 	}
 	for _, wrong := range [][2][]string{{{""}}, {{"."}}, {{"a=1"}}, {{"a b"}}, {nil, {"a"}}, {{"a"}, {"a.b=1"}}} {
-		if _, err := ParseRedaction(wrong[0], wrong[1], false); err == nil {
+		if _, err := ParseRedaction(wrong[0], wrong[1]); err == nil {
 			t.Errorf("%q was accepted", wrong)
 		}
 	}
@@ -120,7 +150,7 @@ func FuzzRedaction(f *testing.F) {
 	f.Add("a.b", "c=1", `{"a":[{"b":1,"c":"x"}],"c":"y"}`)
 	f.Add(`"a b"`, `d="`, ` [{"a b":{}},{"d":[]}] `)
 	f.Fuzz(func(t *testing.T, drop, set, value string) {
-		x, err := ParseRedaction([]string{drop}, []string{set}, false)
+		x, err := ParseRedaction([]string{drop}, []string{set})
 		if err != nil || value == "" {
 			return
 		}
@@ -128,7 +158,7 @@ func FuzzRedaction(f *testing.F) {
 		if err != nil {
 			return
 		}
-		again := must.Get(ParseRedaction([]string{drop}, nil, false))
+		again := must.Get(ParseRedaction([]string{drop}, nil))
 		_, err = again.Apply(t.Context(), nil, Field{Data: edited})
 		if !json.Valid(edited) || (err == nil && again.Unmatched() == "") {
 			t.Errorf("the result is %q", edited)

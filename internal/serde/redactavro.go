@@ -64,7 +64,7 @@ func (x *Redaction) editAvroObject(t *avroType, members map[string]any, e *edit,
 		}
 	}
 	for _, f := range fields {
-		if !x.isNamed(f.name, path[0]) {
+		if !x.names.same(f.name, path[0]) {
 			continue
 		}
 		e.matched = e.matched || len(path) == 1

@@ -36,6 +36,9 @@ type Field struct {
 	parsedAt int    // by the parser's clock
 }
 
+// Aliases returns the field's other names.
+func (f *Field) Aliases() []string { return f.aliases }
+
 // IsNamed reports whether the type is a record, an enum or a fixed.
 func (t *Type) IsNamed() bool { return t.Kind == "record" || t.Kind == "enum" || t.Kind == "fixed" }
 
