@@ -99,7 +99,7 @@ func (o *copyOptions) check(flags *pflag.FlagSet) (err error) {
 	if err := cmp.Or(o.selection.check(flags), o.to.check(flags)); err != nil {
 		return err
 	}
-	if o.redaction, err = serde.ParseRedaction(o.drops, o.sets, o.selection.ignoreCase); err != nil {
+	if o.redaction, err = serde.ParseRedaction(o.drops, o.sets); err != nil {
 		return command.Usagef("--drop and --set: %v", err)
 	}
 	switch {

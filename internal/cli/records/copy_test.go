@@ -98,6 +98,43 @@ func TestACopyNoticesWhatItsSourceHasRemoved(t *testing.T) {
 	s.run("copy table table2", 1, "might keep deleted keys")
 }
 
+func TestAFilteredCopyKeepsNoDeletedKey(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, quiretest.WithTopic("table", 1, "cleanup.policy=compact"))
+	s.pipe(`ann:{"in":"DE"}`+"\n"+`bo:{"in":"FR"}`, "produce table -K : -H from=shop", 0)
+	s.pipe("ann\nbo\n", "produce table --tombstone", 0)
+	for i, filter := range []string{"--where in=DE", "--value-contains DE", "--header from --where in=DE"} {
+		s.run(fmt.Sprint("copy table copy", i, " ", filter), 0)
+		s.has(fmt.Sprint("copy", i, " --show key"), "ann", "ann", "bo")
+	}
+	s.run("copy table ann --where in=DE --key ann", 0)
+	s.has("ann --show key", "ann", "ann")
+	s.has("table --show key --where in=DE", "ann")
+}
+
+func TestACopyNamesThePartitionsThatItsTargetLacks(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, quiretest.WithTopic("t", 2))
+	s.pipe("a", "produce t", 0)
+	s.run("copy t u", 0)
+	s.run("topic add-partitions t --total 3 --yes", 0)
+	s.pipe("b", "produce t -p 2", 0)
+	s.run("copy t u", 1, "quire topic add-partitions u --total 3")
+	s.run("topic add-partitions u --total 3 --yes", 0)
+	s.run("copy t u", 0)
+	s.has("u", "a", "b")
+}
+
+func TestARegistryWithoutSchemasIsFound(t *testing.T) {
+	t.Parallel()
+	home, away := newSite(t, quiretest.WithTopic("t", 1)), newSite(t, quiretest.WithTopic("piped", 1))
+	home.pipe(`{"type":"object"}`, "schema register --type json t-value -", 0)
+	home.pipe(`{"id":1}`, "produce t --subject t-value", 0)
+	away.pipe(home.run("consume t --json", 0), "produce piped --json", 1, "another cluster")
+	home.run("copy t t --to "+away.address, 0)
+	away.has("t", `{"id":1}`)
+}
+
 func TestACopyKeepsEachKeyInOnePartition(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, quiretest.WithTopic("t", 3), quiretest.WithTopic("wider", 5), quiretest.WithTopic("expected", 5),

@@ -173,6 +173,9 @@ func (c *copier) resume(stored string) error {
 		case *position > s.logEnd:
 			return fmt.Errorf("partition %d of %s has lost records that were copied, as after an unclean election. Copy to a new topic",
 				partition, c.source.name)
+		case p.KeepPartitions && int(partition) >= len(c.target.topic.Partitions) && s.logEnd > s.logStart:
+			return fmt.Errorf("%s has gained partitions, and this copy keeps each record's. First run quire topic add-partitions %s --total %d",
+				c.source.name, c.target.name, len(c.source.topic.Partitions))
 		case *position < s.logStart:
 			c.say("Warning: offsets %d to %d of partition %d were deleted from %s before they were copied.",
 				*position, s.logStart-1, partition, c.source.name)

@@ -39,14 +39,15 @@ type copyEnd struct {
 	partitioner *partitioner.Partitioner
 }
 
-func (e *copyEnd) open(ctx context.Context, registryURL string) error {
+// open takes a registry without schemas for none, unless schemas may have to be registered there.
+func (e *copyEnd) open(ctx context.Context, registryURL string, getsSchemas bool) error {
 	direct, closePool, err := e.admin.Direct()
 	if err != nil {
 		return err
 	}
 	registry := &targetRegistry{admin: e.admin, url: registryURL}
 	e.cluster, e.closers = &transfer.Cluster{Direct: direct}, []func(){closePool, registry.close}
-	if e.registry, err = registry.find(ctx); err != nil {
+	if e.registry, err = registry.search(ctx, !getsSchemas); err != nil {
 		return err
 	}
 	return e.describe(ctx)
@@ -108,10 +109,10 @@ func (c *copier) openSource(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := c.source.open(ctx, *c.selection.url); err != nil {
+	if err := c.source.open(ctx, *c.selection.url, false); err != nil {
 		return err
 	}
-	c.source.topic = t
+	c.source.topic, c.selection.takesTombstones = t, c.source.configs.Compacted()
 	if c.extent, err = c.selection.locate(ctx, c.source.admin, t, c.env.Stderr); err != nil {
 		return err
 	}
@@ -185,7 +186,7 @@ func (c *copier) openTarget(ctx context.Context) error {
 	if c.sameCluster = c.target.admin == c.source.admin; c.sameCluster && url == "" {
 		url = *c.selection.url
 	}
-	if err := c.target.open(ctx, url); err != nil || c.source.clusterID != c.target.clusterID || c.sameCluster {
+	if err := c.target.open(ctx, url, c.source.registry != nil); err != nil || c.source.clusterID != c.target.clusterID || c.sameCluster {
 		return err
 	}
 	v, err := c.target.admin.View(ctx, c.source.name) // two clusters may have been given the same id

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"time"
 	"unicode/utf8"
 
@@ -86,6 +87,9 @@ func fromJSON(line []byte) (exportedRecord, error) {
 	err := d.Decode(&j)
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		err = fmt.Errorf("unexpected %s in %q", wrong.Value, wrong.Field)
+	}
+	if errors.Is(err, io.ErrUnexpectedEOF) {
+		err = errors.New("the line ends inside the object, as the output of jq does without -c")
 	}
 	has := func(text *string, binary []byte, name string) bool {
 		return text != nil || binary != nil || gjson.GetBytes(line, name).Exists()

@@ -51,7 +51,14 @@ func (d *decoder) matches(ctx context.Context, r *kgo.Record) (bool, error) {
 			return false, nil
 		}
 	}
-	key, value := serde.FieldOf(r, true), serde.FieldOf(r, false)
+	if ok, err := d.matchesKey(ctx, r); !ok || d.valuePart == "" {
+		return ok, err
+	}
+	return d.test(ctx, r, serde.FieldOf(r, false), d.valueFormat, func(text []byte) bool { return d.contains(text, d.valuePart) })
+}
+
+func (d *decoder) matchesKey(ctx context.Context, r *kgo.Record) (bool, error) {
+	key := serde.FieldOf(r, true)
 	if d.keys != nil {
 		isWanted := func(text []byte) bool {
 			return slices.ContainsFunc(d.keys, func(wanted string) bool { return d.equal(text, wanted) })
@@ -61,12 +68,7 @@ func (d *decoder) matches(ctx context.Context, r *kgo.Record) (bool, error) {
 		}
 	}
 	if d.keyPart != "" {
-		if ok, err := d.test(ctx, r, key, d.keyFormat, func(text []byte) bool { return d.contains(text, d.keyPart) }); !ok {
-			return false, err
-		}
-	}
-	if d.valuePart != "" {
-		return d.test(ctx, r, value, d.valueFormat, func(text []byte) bool { return d.contains(text, d.valuePart) })
+		return d.test(ctx, r, key, d.keyFormat, func(text []byte) bool { return d.contains(text, d.keyPart) })
 	}
 	return true, nil
 }

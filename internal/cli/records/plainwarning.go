@@ -28,7 +28,7 @@ type plainWarning struct {
 func findSubjects(ctx context.Context, target *targetRegistry, topic string) plainWarning {
 	ctx, cancel := context.WithTimeout(ctx, subjectPatience)
 	defer cancel()
-	registry, err := target.find(ctx)
+	registry, err := target.findUnlessEmpty(ctx)
 	if err != nil {
 		return plainWarning{}
 	}
@@ -46,14 +46,26 @@ type targetRegistry struct {
 }
 
 // find returns nil if the cluster has none. After a failure, it looks again.
-func (t *targetRegistry) find(ctx context.Context) (_ *serde.Registry, err error) {
+func (t *targetRegistry) find(ctx context.Context) (*serde.Registry, error) {
+	return t.search(ctx, false)
+}
+
+// findUnlessEmpty spares a cluster without schemas the search, which a broker without the registry may log as an error.
+func (t *targetRegistry) findUnlessEmpty(ctx context.Context) (*serde.Registry, error) {
+	return t.search(ctx, true)
+}
+
+func (t *targetRegistry) search(ctx context.Context, unlessEmpty bool) (_ *serde.Registry, err error) {
 	if t.found {
 		return t.registry, nil
 	}
 	if t.registry, err = connect.OpenRegistry(t.admin.Properties, t.url); err != nil {
 		return nil, err
 	}
-	if t.registry == nil && builtin.MayHaveSchemas(ctx, t.admin) { // a broker without the registry may log its requests as errors
+	if t.registry == nil && unlessEmpty && !builtin.MayHaveSchemas(ctx, t.admin) {
+		return nil, ctx.Err()
+	}
+	if t.registry == nil {
 		if t.builtIn == nil {
 			t.builtIn = builtin.NewRegistry(t.admin)
 		}

@@ -26,6 +26,7 @@ type decoder struct {
 	ignoreCase                    bool
 	url                           *string
 	hidesValues                   bool // messages leave out why a value is not decoded, which may quote it
+	takesTombstones               bool // they pass all filters but those of keys, because they may delete a record that has passed
 	namesTopics                   bool // messages name a record's topic, since there are several
 
 	registry *serde.Registry
@@ -106,6 +107,10 @@ func (d *decoder) usesRegistry(ctx context.Context, f serde.Field, format serde.
 // passes reports whether a record passes all filters. It also returns the decoded value if --where has needed that.
 // It fails if a filter needs a registry that does not answer, because the record may be one that is looked for.
 func (d *decoder) passes(ctx context.Context, r *kgo.Record) (_ *serde.Decoded, passes bool, err error) {
+	if d.takesTombstones && r.Value == nil && r.Key != nil {
+		passes, err = d.matchesKey(ctx, r)
+		return nil, passes, err
+	}
 	if passes, err = d.matches(ctx, r); !passes || d.filter == nil {
 		return nil, passes, err
 	}

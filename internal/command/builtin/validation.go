@@ -120,5 +120,5 @@ func demandsOf(ctx context.Context, a *client.Admin, names []string) (all []sche
 func MayHaveSchemas(ctx context.Context, a *client.Admin) bool {
 	meta, err := a.Metadata(ctx, "describeTopics", []string{schemaregistry.Topic})
 	isUnknown := func(t kmsg.MetadataResponseTopic) bool { return t.ErrorCode == kerr.UnknownTopicOrPartition.Code }
-	return err == nil && !slices.ContainsFunc(meta.Topics, isUnknown)
+	return err != nil || !slices.ContainsFunc(meta.Topics, isUnknown)
 }
