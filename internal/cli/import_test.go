@@ -3,6 +3,7 @@ package cli_test
 import (
 	"encoding/json"
 	"fmt"
+	"os"
 	"reflect"
 	"strings"
 	"testing"
@@ -54,7 +55,9 @@ func TestAFileIsCheckedBeforeItIsWritten(t *testing.T) {
 	u.pipe("id,name\n7,Ann\n", "produce t --csv --key-field id --dry-run", 0,
 		"COLUMN FIELD TYPE\nid id text\nname name text\nid (key) text\n\n7\t"+`{"id":"7","name":"Ann"}`+"\nWould write 1 record")
 	u.prints("consume t", "")
-	u.pipe("id,name\n1,a\n2\n3,c\n", "produce t --csv --rejects "+t.TempDir()+"/rejects", 1, "line 3...Wrote 2 records...refused 1 record")
+	rejects := t.TempDir() + "/rejects"
+	u.pipe("id,name\n1,a\n2\n3,c\n", "produce t --csv --rejects "+rejects, 1, "line 3...Wrote 2 records...refused 1 record")
+	u.pipe(string(must.Get(os.ReadFile(rejects))), "produce t --json", 1, `Wrote 0 records...unknown field "row"`)
 }
 
 func TestImportAFileByASchema(t *testing.T) {
@@ -95,6 +98,7 @@ func TestExportATable(t *testing.T) {
 	u, _ := newUser(t, quiretest.WithTopic("t", 1))
 	u.prints("consume t --csv --fields a,b.c", "a,b.c\n")
 	u.pipe(`k:{"a":0.10,"b":{"c":"=1+1"}}`+"\n"+`l:{"d":-5}`, "produce t -K :", 0, "")
+	u.run("consume t --csv --show key -n 1", 0, "kafka.key,a,")
 	u.prints("consume t --csv --fields a,b.c --show key --bom", "\ufeffkafka.key,a,b.c\nk,0.10,'=1+1\nl,,\n")
 	u.prints("consume t --csv", "a,b,d\n"+`0.10,"{""c"":""=1+1""}",`+"\n,,-5\n")
 	u.run("consume t --csv --fields e", 0, "no record has a field e")

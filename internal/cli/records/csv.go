@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -163,7 +164,7 @@ func (in *input) sendRows(t *table.Table, to sink) error {
 			r.Key = in.key
 		}
 		if row.Refusal != nil {
-			err = to.refuse(r, row.Line, row.Refusal)
+			err = refuseRow(to, row)
 		} else {
 			err = in.send(to, r, row.Line)
 		}
@@ -172,6 +173,15 @@ func (in *input) sendRows(t *table.Table, to sink) error {
 		}
 	}
 	return nil
+}
+
+// refuseRow gives the rejects a line without a value, so that quire produce --json does not take the row's text for one.
+func refuseRow(to sink, row table.Record) error {
+	line, err := json.Marshal(map[string]string{"row": string(row.Value)})
+	if err != nil {
+		return err
+	}
+	return to.refuse(&kgo.Record{Value: line}, row.Line, unusableLine{row.Refusal})
 }
 
 // preview prints how the columns are read, and the first records before they are encoded.

@@ -119,6 +119,8 @@ func (f *feed) refuse(r *kgo.Record, line int, cause error) error {
 // An unusableRecord is the cause of a refusal by the input, and not by the topic.
 type unusableRecord struct{ error }
 
+func (e unusableRecord) Unwrap() error { return e.error }
+
 func (f *feed) writeJSON(text []byte, line int) error {
 	e, err := fromJSON(text)
 	if err != nil {

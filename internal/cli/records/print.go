@@ -62,6 +62,8 @@ func (p *printer) check(flags *pflag.FlagSet) error {
 		return command.Usagef("--fields and --bom need --csv")
 	case flags.Changed("fields") && (len(p.valueFields) == 0 || slices.Contains(p.valueFields, "")):
 		return command.Usagef("--fields has an empty name")
+	case p.asCSV && !slices.Contains(p.fields, "value"):
+		p.fields = append(p.fields, "value")
 	}
 	return nil
 }

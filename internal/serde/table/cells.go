@@ -66,7 +66,10 @@ type Formatter struct {
 func (f *Formatter) Cells(s *Source, parts []string) (cells []Cell) {
 	for _, part := range parts {
 		if part == "value" && f.parseValue(s) && f.tape.Kind(jsontape.Root) == orderedjson.Object {
-			cells = f.appendMembers(cells)
+			before := len(cells)
+			if cells = f.appendMembers(cells); !slices.ContainsFunc(cells[before:], func(c Cell) bool { return c.Text != "" }) {
+				cells = append(cells, Cell{valueColumn, "{}"}) // an import would skip an empty row
+			}
 		} else if text := f.part(s, part); text != "" {
 			cells = append(cells, Cell{recordPrefix + part, text})
 		}
@@ -130,11 +133,14 @@ func (f *Formatter) dataCell(d Data) string {
 	return textCell(readable(d.Bytes))
 }
 
+// base64Prefix begins the cell of bytes that are no text.
+const base64Prefix = "base64:"
+
 func readable(b []byte) string {
 	if serde.IsText(b) {
 		return string(b)
 	}
-	return "base64:" + base64.StdEncoding.EncodeToString(b)
+	return base64Prefix + base64.StdEncoding.EncodeToString(b)
 }
 
 func textCell(text string) string { return string(csvfile.AppendCell(nil, defuse(text))) }

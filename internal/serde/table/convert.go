@@ -2,6 +2,7 @@ package table
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -183,6 +184,8 @@ func (t *Table) keyOf(cells []csvfile.Cell) ([]byte, error) {
 		return nil, fmt.Errorf("the key's column %q is empty", t.key.name)
 	case lacksDigits(trimmed): // whatever its type, it would be the key of several rows
 		return nil, fmt.Errorf("%.40q in column %q %w", text, t.key.name, errRounded)
+	case t.key.name == keyColumn && strings.HasPrefix(text, base64Prefix):
+		return nil, errors.New("the exported key is not text: copy such records with quire consume --json")
 	case t.options.Key == nil:
 		return []byte(text), nil
 	}

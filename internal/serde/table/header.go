@@ -90,7 +90,10 @@ func (t *Table) headerIndex(sample []csvfile.Row) (int, error) {
 	at := tableStart(sample)
 	header, below := sample[at], sample[at+1:]
 	value := slices.IndexFunc(header.Cells, isValue)
-	switch {
+	switch later := headerAfterGap(sample[at:]); {
+	case later > 0:
+		return 0, fmt.Errorf("line %d looks like a header below other lines: give --csv-lines %[1]d- if the table begins there, "+
+			"or --csv-lines %d- if that line is a record", later, header.Line)
 	case value >= 0:
 		return 0, fmt.Errorf("line %d is no header, since it has the value %.40q: name the columns with --csv-columns a,b,c "+
 			"and the first record's line with --csv-lines, or give --csv-lines %d- if it is the header",
@@ -104,6 +107,16 @@ func (t *Table) headerIndex(sample []csvfile.Row) (int, error) {
 			header.Line, below[0].Line, below[0].Line, columnsAdvice(namesIn(header), below[1].Line), header.Line)
 	}
 	return at, nil
+}
+
+// headerAfterGap returns the line of a row that follows an empty one and looks like a header, as below a bank's details, or 0.
+func headerAfterGap(rows []csvfile.Row) int {
+	for i := 1; i < len(rows); i++ {
+		if rows[i].Line > rows[i-1].LastLine+1 && isLabelRow(rows[i], rows[i+1:]) {
+			return rows[i].Line
+		}
+	}
+	return 0
 }
 
 // tableStart returns the index of the row that follows the narrow ones at the top, such as a title or the details of an export.

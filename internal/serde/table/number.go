@@ -8,6 +8,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/quire-log/quire/internal/base/lazy"
 )
 
 // A number is a cell that may be one, taken apart. Its value depends on the decimal mark.
@@ -18,10 +20,16 @@ type number struct {
 	exponent   string // with its letter
 }
 
+// dashForDecimals finds the dash of a whole amount, as in 5,- or 20.–, which is no sign.
+var dashForDecimals = lazy.Regexp(`(\d[.,]) ?[-−–—]{1,2}`)
+
 // splitNumber knows the signs of accountants, (5) and 5-, and a currency symbol on either side.
 func splitNumber(text string) (n number, ok bool) {
 	if i := leadingDigits(text); i > 0 && (i == len(text) || (text[i] == '.' && isDigits(text[i+1:]))) { // as most are written
 		return number{digits: text}, true
+	}
+	if strings.ContainsAny(text[min(len(text), 1):], "-−–—") {
+		text = dashForDecimals().ReplaceAllString(text, "${1}00")
 	}
 	signs := 0
 	if strings.HasPrefix(text, "(") && strings.HasSuffix(text, ")") {

@@ -166,7 +166,8 @@ func (t *Table) convert(row csvfile.Row, r *Record, scratch []byte) ([]byte, err
 	if err := t.checkWidth(row); err != nil {
 		return scratch, err
 	}
-	if len(t.exported) > 0 && t.isEmpty(&t.value, row.Cells) {
+	isEmptyObject := func(i int) bool { return t.names[i] == valueColumn && row.Cells[i].Text == "{}" }
+	if len(t.exported) > 0 && t.isEmpty(&t.value, row.Cells) && !slices.ContainsFunc(t.exported, isEmptyObject) {
 		return scratch, errors.New("the row has no fields, so it stands for a tombstone or for a value that is no object: " +
 			"copy such records with quire consume --json")
 	}
