@@ -283,7 +283,8 @@ func checkSent(t *testing.T, c *fakeCluster, failed map[int64]bool, copies bool)
 }
 
 func FuzzProgress(f *testing.F) {
-	f.Add(progress{open: []stretch{{3, 5}, {9, 10}, {20, math.MaxInt64}}, pending: attempt{stretch{20, 30}, 7, 1}}.format())
+	offset, metadata := progress{open: []stretch{{3, 5}, {9, 10}, {20, math.MaxInt64}}, pending: attempt{stretch{20, 30}, 7, 1}}.format()
+	f.Add(offset, metadata)
 	f.Fuzz(func(t *testing.T, offset int64, metadata string) {
 		p, err := parseProgress(offset, metadata)
 		if err != nil {

@@ -259,7 +259,9 @@ func TestLostRecordsAreRestoredAroundALargeAndACorruptOne(t *testing.T) {
 		c.loseOnA(func() { c.put(large, "x", "corrupt", "y") })
 		c.damage(A, path.Base(c.awaitCopy()), ".log", func(b []byte) []byte { b[bytes.Index(b, []byte("corrupt"))]++; return b })
 		b := c.newBackups()
-		b.restoreLoss(nil)
+		if _, err := b.restoreAll(c.image().Losses(), backup.LossOptions{}); err == nil || !strings.Contains(err.Error(), "bytes=1014") {
+			t.Errorf("the restore ends with %v", err)
+		}
 		c.expect("x", "y")
 		c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "max.message.bytes", "1100"))
 		time.Sleep(time.Second)

@@ -43,6 +43,9 @@ func (b backups) restoreAll(stored []metadata.StoredLoss, o backup.LossOptions) 
 			for verdict, n := range result.Counts {
 				counts[verdict] += n
 			}
+			if result.Refused > 0 {
+				return result.Refusal
+			}
 		}
 		return nil
 	})
