@@ -129,6 +129,15 @@ func TestRedriveChangesNothingThatHappenedLater(t *testing.T) {
 	u.run(redriveAll, 0, "no dead letters")
 }
 
+func TestRedriveRevivesNoKeyThatHasMoved(t *testing.T) {
+	u, _ := newUser(t, quiretest.WithTopic("jobs", 1, "cleanup.policy=compact"), quiretest.WithTopic("dlq", 1))
+	u.pipe("deleted:1\n", "produce jobs -K :", 0, "")
+	u.run("topic add-partitions jobs --total 20 --yes", 0, "")
+	u.run("produce jobs --tombstone --key deleted --partition 7", 0, "")
+	u.giveUp(0)
+	u.run(redriveAll, 1, "Sent 0 records...in another partition")
+}
+
 func TestRedriveSendsAJobThatIsDueLater(t *testing.T) {
 	u, _ := newUser(t, quiretest.WithTopic("jobs", 1, "message.timestamp.after.max.ms=172800000"), quiretest.WithTopic("dlq", 1))
 	u.pipe(fmt.Sprintf(`{"timestamp":%d,"value":"remind"}`, time.Now().Add(24*time.Hour).UnixMilli()), "produce jobs --json", 0, "")

@@ -2,9 +2,11 @@ package redrive
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/client/logs"
@@ -119,7 +121,13 @@ func (p *parcel) take(ctx context.Context, left []*letter, r logs.Record, why ab
 			return err
 		}
 	}
-	switch later := p.later[l.Offset]; {
+	later := p.later[l.Offset]
+	if later == "" && r.Key != nil && t.Compacted() {
+		if later, err = p.checkPlace(ctx, r.Key); err != nil {
+			return err
+		}
+	}
+	switch {
 	case r.Outcome == logs.Aborted:
 		l.leaveOut(Aborted)
 	case r.Outcome == logs.Undecided:
@@ -134,6 +142,15 @@ func (p *parcel) take(ctx context.Context, left []*letter, r logs.Record, why ab
 		return p.write(ctx, l, r.Record, r.Codec)
 	}
 	return nil
+}
+
+// checkPlace returns Moved unless a key belongs only in the parcel's partition. It may not, once the topic has gained partitions.
+func (p *parcel) checkPlace(ctx context.Context, key []byte) (Reason, error) {
+	place, err := p.target.Place(ctx, &kgo.Record{Topic: p.partition.Topic, Key: key}) // a tombstone gets all places of its key
+	if errors.Is(err, writer.ErrPlaceUnknown) || (err == nil && !slices.Equal(place.Partitions, []int32{p.partition.Partition})) {
+		return Moved, nil
+	}
+	return "", err
 }
 
 // takeCopy decides on a letter whose original is gone. keeps I5
