@@ -172,7 +172,11 @@ func (p *placer) sample(ctx context.Context) error {
 	defer cancel()
 	var reads errgroup.Group
 	reads.SetLimit(readsAtOnce)
+	empty := p.findEmpty(limited)
 	for _, partition := range p.topic.led {
+		if empty[partition] {
+			continue
+		}
 		reads.Go(func() error {
 			whole, err := p.samplePartition(limited, x, partition)
 			x.mu.Lock()
@@ -189,6 +193,20 @@ func (p *placer) sample(ctx context.Context) error {
 	}
 	p.adopt(x)
 	return nil
+}
+
+// findEmpty spares a wide topic two requests for each partition. A leader that hangs leaves time for the others' samples.
+func (p *placer) findEmpty(ctx context.Context) map[int32]bool {
+	if p.topic.partitions <= samplePartitions {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, sampleTimeout/2)
+	defer cancel()
+	described, err := p.logs.Topic(ctx, p.topic.name)
+	if err != nil { // the sample meets it again
+		return nil
+	}
+	return p.logs.Empty(ctx, described)
 }
 
 // samplePartition reports whether it has seen all records.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -147,6 +148,31 @@ func (l *Reader) at(broker int32) client.Requests {
 	return func(ctx context.Context, _ string, req kmsg.Request) (kmsg.Response, error) {
 		return Ask[kmsg.Response](ctx, l.Admin, broker, req)
 	}
+}
+
+// Empty returns the partitions of a topic that are known to have no records. It asks each leader once, and passes over failures.
+func (l *Reader) Empty(ctx context.Context, t *kmsg.MetadataResponseTopic) map[int32]bool {
+	led := map[int32][]client.TopicPartition{}
+	for _, p := range t.Partitions {
+		led[p.Leader] = append(led[p.Leader], client.TopicPartition{Topic: *t.Topic, Partition: p.Partition})
+	}
+	delete(led, -1)
+	empty := map[int32]bool{}
+	var mu lock.Mutex
+	var asking sync.WaitGroup
+	for leader, partitions := range led {
+		asking.Go(func() {
+			starts, startsErr := l.at(leader).Bounds(ctx, partitions, client.LogStart, nil)
+			ends, endsErr := l.at(leader).Bounds(ctx, partitions, client.HighWatermark, nil)
+			mu.Lock()
+			defer mu.Unlock()
+			for i, p := range partitions {
+				empty[p.Partition] = startsErr == nil && endsErr == nil && starts[i] >= ends[i]
+			}
+		})
+	}
+	asking.Wait()
+	return empty
 }
 
 // Whole returns the span from a log's start to its high watermark.
