@@ -182,8 +182,8 @@ func (x *Redaction) appendEdited(dst []byte, v gjson.Result, e *edit, path []str
 	}
 	dst = append(dst, '{')
 	for name, member := range v.ForEach { // a name may be repeated
-		isOnPath := x.names.same(name.Str, path[0])
-		isField := isOnPath && len(path) == 1
+		steps := x.stepsOf(name.Str, path)
+		isOnPath, isField := steps > 0, steps == len(path)
 		if e.matched = e.matched || isField; isField && e.drops {
 			continue
 		}
@@ -194,12 +194,23 @@ func (x *Redaction) appendEdited(dst []byte, v gjson.Result, e *edit, path []str
 		case !isOnPath:
 			dst = append(dst, member.Raw...)
 		default:
-			if dst, err = x.appendEdited(dst, member, e, path[1:], arrays); err != nil {
+			if dst, err = x.appendEdited(dst, member, e, path[steps:], arrays); err != nil {
 				return nil, err
 			}
 		}
 	}
 	return append(dst, '}'), nil
+}
+
+// stepsOf returns how many steps at the start of a path a member's name stands for. A flattened object has names such as a.b.
+func (x *Redaction) stepsOf(name string, path []string) int {
+	if x.names.same(name, path[0]) {
+		return 1
+	}
+	if steps := strings.Count(name, ".") + 1; steps <= len(path) && strings.EqualFold(name, strings.Join(path[:steps], ".")) {
+		return steps
+	}
+	return 0
 }
 
 // checkScalar refuses a text on the way to the field that is itself a JSON object or array, and so may hide the field.

@@ -47,6 +47,7 @@ func TestRedaction(t *testing.T) {
 		{"", `"x.y" a=0 b=0 c=null d=x e={"f":1} absent=1`, `{"x.y":"SECRET","a":"SECRET","b":7,"c":"SECRET","d":7,"e":[]}`,
 			`{"a":"0","b":0,"c":null,"d":"x","e":{"f":1}}`},
 		{"", "c.mail", `{"C":{"Mail":"SECRET","mails":1}}`, `{"C":{"mails":1}}`},
+		{"", "a.b.c", `{"a.b":{"c":"SECRET","d":1},"a.b.c":"SECRET","a.c":2}`, `{"a.b":{"d":1},"a.c":2}`},
 		{"", "a", `SECRET`, "it is not JSON"},
 		{"", "a", `{"a":"SECRET"`, "it is not JSON"},
 		{"", "a.b", `{"a":"{\"b\":\"SECRET\"}"}`, "holds JSON of its own"},
