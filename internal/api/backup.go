@@ -134,7 +134,8 @@ func (h *Backup) describe(img *metadata.Image, resp *private.BackupResponse) {
 		topic := private.BackupTopic{Name: t.Name, ID: t.ID, Mirror: img.Mirror(t), Erased: erased[t.ID], Losses: losses[t.ID.String()]}
 		topic.Erasures = erasures.Of(t.ID).Fingerprint()
 		for _, o := range img.Originals(t.Name) {
-			topic.Originals = append(topic.Originals, private.Original{Name: o.Name, ID: o.ID, DeadLetters: o.DeadLetters})
+			topic.Originals = append(topic.Originals,
+				private.Original{Name: o.Name, ID: o.ID, DeadLetters: o.DeadLetters, Shared: o.Shared})
 		}
 		if origin, closed := img.Restoring(t); closed {
 			topic.Origin = &origin

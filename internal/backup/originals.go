@@ -15,7 +15,7 @@ import (
 // originalsIn returns the originals that a broker has described for a topic.
 func originalsIn(t private.BackupTopic) (all []metadata.Original) {
 	for _, o := range t.Originals {
-		all = append(all, metadata.Original{Name: o.Name, ID: o.ID, DeadLetters: o.DeadLetters})
+		all = append(all, metadata.Original{Name: o.Name, ID: o.ID, DeadLetters: o.DeadLetters, Shared: o.Shared})
 	}
 	return all
 }
@@ -87,7 +87,8 @@ func (t *Target) originals(restored map[string]*Target, existing map[string]priv
 			all = metadata.WithOriginals(all, o)
 		}
 		if successor != nil {
-			all = metadata.WithOriginals(all, metadata.Original{Name: successor.Name, ID: successor.id, DeadLetters: o.DeadLetters})
+			all = metadata.WithOriginals(all,
+				metadata.Original{Name: successor.Name, ID: successor.id, DeadLetters: o.DeadLetters, Shared: o.Shared})
 		}
 	}
 	if old, exists := existing[t.From.Name]; exists && sameCluster && t.Name != t.From.Name {

@@ -12,7 +12,7 @@ import (
 type TopicCopy struct {
 	Topic string   `json:"topic"`
 	ID    [16]byte `json:"id"`
-	// Shared means that it also has dead letters of an unrelated topic, in which the same key may mean something else.
+	// Shared means that it also has unrelated records or dead letters, in which the same key may mean something else.
 	Shared bool `json:"shared,omitempty"`
 }
 
@@ -43,7 +43,9 @@ func topicCopies(img *metadata.Image, topic string, topicID kmeta.UUID) (all []T
 		related[t.Name] = true
 	}
 	for _, t := range copies {
-		shared := slices.ContainsFunc(img.Originals(t.Name), func(o metadata.Original) bool { return o.DeadLetters && !related[o.Name] })
+		shared := slices.ContainsFunc(img.Originals(t.Name), func(o metadata.Original) bool {
+			return (o.Shared && o.ID == topicID) || (o.DeadLetters && !related[o.Name])
+		})
 		all = append(all, TopicCopy{t.Name, t.ID, shared})
 	}
 	return all

@@ -12,10 +12,11 @@ import (
 // original's name. They are never stored for the topic, and Kafka's controller refuses them.
 const (
 	CopyOfConfig        = "quire.copy.of"
+	SharedCopyOfConfig  = "quire.shared.copy.of"
 	DeadLettersOfConfig = "quire.dead.letters.of"
 )
 
-const deadLettersSuffix = " dead-letters"
+const sharedSuffix, deadLettersSuffix = " shared", " dead-letters"
 
 // An Original is a topic whose records were copied into another topic of the cluster, directly or through a third one.
 // It is stored before the first record, and for as long as the copy exists. An erasure from the topic with the ID is for the copy too.
@@ -24,11 +25,16 @@ type Original struct {
 	ID   kmeta.UUID `json:"id"`
 	// DeadLetters means that the copy has its records as dead letters. Reading the copy then needs Read on Name too.
 	DeadLetters bool `json:"dead_letters,omitempty"`
+	// Shared means that its records were added to others, in which the same key may mean something else.
+	Shared bool `json:"shared,omitempty"`
 }
 
 // Config returns the state config that stores o for a copy.
 func (o Original) Config(copyID kmeta.UUID) StateConfig {
 	c := StateConfig{Key: OriginalPrefix + copyID.String() + "." + o.Name, Value: o.ID.String()}
+	if o.Shared {
+		c.Value += sharedSuffix
+	}
 	if o.DeadLetters {
 		c.Value += deadLettersSuffix
 	}
@@ -45,10 +51,11 @@ func parseOriginals(configs map[string]string) map[kmeta.UUID][]Original {
 		}
 		copyText, name, _ := strings.Cut(rest, ".")
 		idText, deadLetters := strings.CutSuffix(value, deadLettersSuffix)
+		idText, shared := strings.CutSuffix(idText, sharedSuffix)
 		copyID, badCopy := kmeta.ParseUUID(copyText)
 		id, badID := kmeta.ParseUUID(idText)
 		if badCopy == nil && badID == nil {
-			all[copyID] = append(all[copyID], Original{name, id, deadLetters})
+			all[copyID] = append(all[copyID], Original{name, id, deadLetters, shared})
 		}
 	}
 	for _, originals := range all {
@@ -81,7 +88,7 @@ func (i *Image) CopiesOf(id kmeta.UUID) (copies []*Topic) {
 	return copies
 }
 
-// WithOriginals returns have with added ones. The newer id of a name wins, and a name that had dead letters keeps them.
+// WithOriginals returns have with added ones. The newer id of a name wins, and a name keeps its marks.
 func WithOriginals(have []Original, added ...Original) []Original {
 	all := slices.Clone(have)
 	for _, o := range added {
@@ -90,7 +97,7 @@ func WithOriginals(have []Original, added ...Original) []Original {
 			all = append(all, o)
 			continue
 		}
-		all[at].ID, all[at].DeadLetters = o.ID, all[at].DeadLetters || o.DeadLetters
+		all[at].ID, all[at].DeadLetters, all[at].Shared = o.ID, all[at].DeadLetters || o.DeadLetters, all[at].Shared || o.Shared
 	}
 	return all
 }

@@ -26,7 +26,7 @@ func TestStateFormats(t *testing.T) {
 	recovered, err := RecoveryConfig(recovery)
 	must.Succeed(t, err)
 	former := []FormerBroker{{ID: 4, Directories: []kmeta.UUID{id}}, {ID: 5}}
-	original := Original{Name: "a.b", ID: id, DeadLetters: true} // since 0.9.0
+	original := Original{Name: "a.b", ID: id, DeadLetters: true, Shared: true} // since 0.9.0
 	img := Empty()
 	for c, want := range map[StateConfig]string{
 		RebalanceConfig(true):                             "true",
@@ -38,7 +38,7 @@ func TestStateFormats(t *testing.T) {
 		DecommissionedConfig(former...):                                 "4:AAAAAAAAAAAAAAAAAAAABw,5",
 		recovered:                                                       `{"start":9,"from_epoch":2,"from_end":5,"voters":{"1":"a:1"}}`,
 		LastBackupConfig(time.UnixMilli(8)):                             "8",
-		original.Config(id):                                             "AAAAAAAAAAAAAAAAAAAABw dead-letters",
+		original.Config(id):                                             "AAAAAAAAAAAAAAAAAAAABw shared dead-letters",
 	} {
 		if c.Value != want {
 			t.Errorf("%s=%s, want %s", c.Key, c.Value, want)

@@ -155,6 +155,7 @@ type Original struct {
 	Name        string   `json:"name"`
 	ID          [16]byte `json:"id"`
 	DeadLetters bool     `json:"dead_letters,omitempty"`
+	Shared      bool     `json:"shared,omitempty"`
 }
 
 type ScramCredential struct {

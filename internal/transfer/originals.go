@@ -18,8 +18,17 @@ import (
 // MarkCopy tells a cluster that a topic gets records of another, so that an erasure from the original reaches the copy.
 // It reports false for Apache Kafka and an older Quire, which do not keep that.
 func MarkCopy(ctx context.Context, cl *kgo.Client, original, copied string) (marked bool, _ error) {
+	return mark(ctx, cl, metadata.CopyOfConfig, original, copied)
+}
+
+// MarkSharedCopy is MarkCopy for a topic that has other records too. An erasure from the original names it, and deletes nothing there.
+func MarkSharedCopy(ctx context.Context, cl *kgo.Client, original, copied string) (marked bool, _ error) {
+	return mark(ctx, cl, metadata.SharedCopyOfConfig, original, copied)
+}
+
+func mark(ctx context.Context, cl *kgo.Client, config, original, copied string) (marked bool, _ error) {
 	var changes client.ConfigChanges
-	changes.Add(kmsg.ConfigResourceTypeTopic, copied, metadata.CopyOfConfig, &original)
+	changes.Add(kmsg.ConfigResourceTypeTopic, copied, config, &original)
 	err := client.Once(cl).AlterConfigs(ctx, changes)
 	if errors.Is(err, kerr.InvalidConfig) {
 		return false, nil

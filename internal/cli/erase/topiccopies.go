@@ -62,7 +62,7 @@ func (c *topicCopy) plan(ctx context.Context, isShared bool) (err error) {
 		return err
 	}
 	if isShared && (c.found > 0 || !c.countedAll) {
-		return fmt.Errorf("it also has dead letters of other topics, and would lose those with the same keys. "+
+		return fmt.Errorf("it also has dead letters of other topics or records of its own, and would lose those with the same keys. "+
 			"If that is meant, run quire erase --topic %s", c.topic)
 	}
 	c.request.Repeats = true

@@ -20,7 +20,7 @@ func (ch *configChange) addsOriginal() bool {
 	if ch.resource != metadata.TopicResource || ch.whole || len(ch.ops) != 1 || ch.ops[0].value == nil {
 		return false
 	}
-	return ch.ops[0].key == metadata.CopyOfConfig || ch.ops[0].key == metadata.DeadLettersOfConfig
+	return slices.Contains([]string{metadata.CopyOfConfig, metadata.SharedCopyOfConfig, metadata.DeadLettersOfConfig}, ch.ops[0].key)
 }
 
 // checkMayAddOriginal leaves dead letters to the brokers.
@@ -45,6 +45,9 @@ func (ch *configChange) decideOriginal(img *metadata.Image) (recs []kmeta.Record
 	direct := metadata.Original{Name: strings.Clone(from.Name), ID: from.ID, DeadLetters: ch.ops[0].key == metadata.DeadLettersOfConfig}
 	added := append(slices.Clone(img.Originals(from.Name)), direct)
 	added = slices.DeleteFunc(added, func(o metadata.Original) bool { return o.ID == to.ID })
+	for i := range added {
+		added[i].Shared = added[i].Shared || ch.ops[0].key == metadata.SharedCopyOfConfig
+	}
 	have := img.Originals(to.Name)
 	all := metadata.WithOriginals(have, added...)
 	if len(all) > originalsMax {

@@ -30,7 +30,7 @@ func (c *Copier) copyOriginals(ctx context.Context, source, target mirror.Survey
 			}
 			for _, o := range source.Described[name].Originals {
 				o = inTarget(o, copied, source, target)
-				config := metadata.Original{Name: o.Name, ID: o.ID, DeadLetters: o.DeadLetters}.Config(copied.ID)
+				config := metadata.Original{Name: o.Name, ID: o.ID, DeadLetters: o.DeadLetters, Shared: o.Shared}.Config(copied.ID)
 				if !slices.Contains(copied.Originals, o) && c.originals[config.Key] != config.Value {
 					wanted[config.Key], lacking = config.Value, append(lacking, name)
 				}
