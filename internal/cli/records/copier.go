@@ -3,6 +3,7 @@ package records
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -222,7 +223,7 @@ func (c *copier) write(ctx context.Context, r kgo.Record, position int64) error 
 			return c.writer.Refuse(ctx, &kgo.Record{Partition: r.Partition, Offset: r.Offset, Value: line}, position, unusableLine{err})
 		}
 		c.warnOfKey(&r, value)
-		r.Value = value
+		r.Value, c.chunk[position].Value = value, value // the rejects get the chunk's
 	}
 	c.writer.Codec = c.to.codec(record.Codec(r.Attrs.CompressionType()))
 	return c.writer.Write(ctx, &r, position)
@@ -237,6 +238,20 @@ func (c *copier) checkOrder(r *kgo.Record) error {
 	return fmt.Errorf("the key at %s is not where the partitioner %s puts it. It may be in several partitions, and would then lose its "+
 		"order. Add --any-order to accept that, or copy to an empty topic with as many partitions as %s",
 		c.selection.placeOf(r), rule.Name, c.source.name)
+}
+
+// describe returns a record's line of the rejects. Its bytes have the source's schema ids, so only its decoded form tells
+// quire produce --json what they mean in another cluster.
+func (c *copier) describe(ctx context.Context, r *kgo.Record) (jsonRecord, error) {
+	j := toJSON(r)
+	for isKey, decoded := range map[bool]*json.RawMessage{true: &j.DecodedKey, false: &j.DecodedValue} {
+		if d := c.source.registry.Decode(ctx, serde.FieldOf(r, isKey), serde.Auto); d.Unavailable() {
+			return j, d.Err
+		} else if d.BySchema() {
+			*decoded = d.JSON
+		}
+	}
+	return j, nil
 }
 
 // explain names a refused record, and the flag that may help.

@@ -110,6 +110,48 @@ func TestAFilteredCopyKeepsNoDeletedKey(t *testing.T) {
 	s.run("copy table ann --where in=DE --key ann", 0)
 	s.has("ann --show key", "ann", "ann")
 	s.has("table --show key --where in=DE", "ann")
+	s.pipe(fmt.Sprintf(`{"key":"cy","value":null,"timestamp":%d}`, time.Now().Add(-2*time.Hour).UnixMilli()), "produce table --json", 0)
+	s.run("copy table recent --from 1h --key cy", 0, "Copied 1 record")
+}
+
+func TestACopyDoesNotContinueIfDeletedKeysWouldStay(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, quiretest.WithTopic("t", 1, "cleanup.policy=compact,delete"), quiretest.WithTopic("grows", 2))
+	s.pipe("a:1", "produce t -K :", 0)
+	s.run("copy t grows", 0)
+	s.run("copy t late", 0)
+	s.run("produce t --tombstone --key a", 0)
+	s.run("topic add-partitions grows --total 5 --yes", 0)
+	s.run("copy t grows", 1, "grows has gained partitions")
+	s.run("topic trim t --before 2 --yes", 0)
+	s.run("copy t late", 1, "might keep deleted keys")
+}
+
+func TestAnErasureSparesTheRecordsThatACopyWasAppendedTo(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, quiretest.WithTopic("fix", 1), quiretest.WithTopic("prod", 1))
+	s.pipe("a:own", "produce prod -K :", 0)
+	s.pipe("a:fixed", "produce fix -K :", 0)
+	for range 2 {
+		s.run("copy fix prod --append", 0)
+	}
+	s.has("prod", "fixed", "own")
+	s.run("erase --topic fix --key a --yes", 1, "records of its own", "quire erase --topic prod")
+	s.has("prod", "fixed", "own")
+}
+
+func TestTheRejectsOfACopyKeepTheirMeaningInTheTarget(t *testing.T) {
+	t.Parallel()
+	home, away := newSite(t, quiretest.WithTopic("t", 1, "retention.ms=-1")), newSite(t, quiretest.WithTopic("t", 1))
+	const schema = `{"type":"record","name":"O","fields":[{"name":"%s","type":"long"},{"name":"%s","type":"long"},` +
+		`{"name":"mail","type":"string","default":""}]}`
+	home.pipe(fmt.Sprintf(schema, "customer", "cents"), "schema register t-value -", 0)
+	away.pipe(fmt.Sprintf(schema, "cents", "customer"), "schema register t-value -", 0)
+	home.pipe(`{"timestamp":1577836800000,"decodedValue":{"customer":7,"cents":1999,"mail":"SECRET"}}`, "produce t --json", 0)
+	rejects := t.TempDir() + "/rejects"
+	home.run("copy t t --drop mail --to "+away.address+" --rejects "+rejects, 1, "refused 1 record")
+	away.pipe(string(must.Get(os.ReadFile(rejects))), "produce t --json --timestamps now", 0)
+	away.has("t", `{"cents":1999,"customer":7,"mail":""}`)
 }
 
 func TestACopyNamesThePartitionsThatItsTargetLacks(t *testing.T) {

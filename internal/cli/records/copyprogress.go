@@ -37,6 +37,9 @@ type copyProgress struct {
 	// The first run also decides where records go. If neither of these is set, the writer asks the target.
 	KeepPartitions bool   `json:"keep_partitions,omitempty"`
 	Partitioner    string `json:"partitioner,omitempty"`
+	// Partitions is the target's count, on which the places by Partitioner depend. Appended means that it had records before.
+	Partitions int  `json:"partitions"`
+	Appended   bool `json:"appended,omitempty"`
 	// SourcePartitioner is the one that explained the source's keys then.
 	SourcePartitioner string `json:"source_partitioner,omitempty"`
 	// FieldsFound means that each field of --drop and --set has occurred.
@@ -69,6 +72,7 @@ func (c *copier) jobName() string {
 // openWriter takes the copy over from earlier runs, or begins it. It commits the progress before any record is written, so that
 // the aborted records of an interrupted run never make the target look like another's. keeps I2 of copier
 func (c *copier) openWriter(ctx context.Context, o writer.Options) (err error) {
+	c.to.describe = func(r *writer.Refusal) (jsonRecord, error) { return c.describe(ctx, c.chunk[r.Position]) }
 	o.Job, o.Patience, o.Schemas = c.jobName(), c.timeout, &serde.Translator{From: c.source.registry, To: c.target.registry}
 	if c.writer, err = writer.Open(ctx, c.target.admin, c.target.name, o); err != nil {
 		return err
@@ -84,7 +88,11 @@ func (c *copier) openWriter(ctx context.Context, o writer.Options) (err error) {
 	}
 	if err == nil && c.sameCluster {
 		err = client.Step(ctx, c.timeout, "marking topic "+c.target.name+" as a copy", func(ctx context.Context) error {
-			_, err := transfer.MarkCopy(ctx, c.target.admin.Client, c.source.name, c.target.name)
+			mark := transfer.MarkCopy
+			if c.progress.Appended {
+				mark = transfer.MarkSharedCopy
+			}
+			_, err := mark(ctx, c.target.admin.Client, c.source.name, c.target.name)
 			return err
 		})
 		err = client.Needs(err, "Read on topic "+c.source.name+" and AlterConfigs on topic "+c.target.name)
@@ -120,12 +128,12 @@ func (c *copier) begin(ctx context.Context) error {
 	}
 	if used && !c.appends {
 		return fmt.Errorf("topic %s has records, and no progress of a copy with these flags, so this one might double them. "+
-			"To continue a copy, give the flags of its first run. To begin another, add --append", c.target.name)
+			"To continue a copy, give the flags of its first run. To add all selected records, whatever it has, add --append", c.target.name)
 	}
 	p := &c.progress
 	*p = copyProgress{
 		Format: copyFormat, Positions: positionsOf(c.extent), Window: c.extent.window, CheckedMs: c.meter.started.UnixMilli(),
-		KeepPartitions: c.keepPartitions, Partitioner: c.to.partitioner,
+		KeepPartitions: c.keepPartitions, Partitioner: c.to.partitioner, Partitions: len(c.target.topic.Partitions), Appended: used,
 	}
 	isFree := !used && p.Partitioner == ""
 	keysChange := !c.sameCluster && c.source.registry.HasSubject(ctx, c.source.name+"-key") // their schema ids do, and so their hashes
@@ -165,7 +173,11 @@ func (c *copier) resume(stored string) error {
 	if err := json.Unmarshal([]byte(stored), p); err != nil || p.Format != copyFormat {
 		return fmt.Errorf("group %s has progress that this release cannot read; upgrade quire", c.jobName())
 	}
-	c.extent.window = p.Window
+	if p.Partitioner != "" && p.Partitions != len(c.target.topic.Partitions) && p.Copied > 0 {
+		return fmt.Errorf("%s has gained partitions, so keys would go to others than their earlier copies. Copy to a new topic",
+			c.target.name)
+	}
+	c.extent.window, p.Partitions = p.Window, len(c.target.topic.Partitions)
 	p.Positions = append(p.Positions, make([]int64, max(len(c.source.topic.Partitions)-len(p.Positions), 0))...)
 	for _, partition := range slices.Sorted(maps.Keys(c.extent.spans)) {
 		s, position := c.extent.spans[partition], &p.Positions[partition]
@@ -176,6 +188,9 @@ func (c *copier) resume(stored string) error {
 		case p.KeepPartitions && int(partition) >= len(c.target.topic.Partitions) && s.logEnd > s.logStart:
 			return fmt.Errorf("%s has gained partitions, and this copy keeps each record's. First run quire topic add-partitions %s --total %d",
 				c.source.name, c.target.name, len(c.source.topic.Partitions))
+		case *position < s.logStart && c.source.configs.Compacted() && p.Copied > 0:
+			return fmt.Errorf("partition %d of %s has deleted records before they were copied, so %s might keep deleted keys. "+
+				"Copy to a new topic", partition, c.source.name, c.target.name)
 		case *position < s.logStart:
 			c.say("Warning: offsets %d to %d of partition %d were deleted from %s before they were copied.",
 				*position, s.logStart-1, partition, c.source.name)

@@ -34,6 +34,8 @@ type destination struct {
 	stderr io.Writer
 	// explain returns a sentence on a refused record, without its full stop.
 	explain func(*writer.Refusal) string
+	// describe, unless it is nil, returns the line of a refused record in place of its plain bytes.
+	describe func(*writer.Refusal) (jsonRecord, error)
 
 	file     *os.File // nil without --rejects, and in a dry run
 	rejects  *bufio.Writer
@@ -112,7 +114,7 @@ func (d *destination) reject(r *writer.Refusal) error {
 	if d.file == nil {
 		return nil
 	}
-	line, err := rejectLine(r, reason)
+	line, err := d.rejectLine(r, reason)
 	if err == nil {
 		_, err = d.rejects.Write(append(line, '\n'))
 	}
@@ -122,14 +124,19 @@ func (d *destination) reject(r *writer.Refusal) error {
 	return nil
 }
 
-func rejectLine(r *writer.Refusal, reason string) ([]byte, error) {
+func (d *destination) rejectLine(r *writer.Refusal, reason string) (_ []byte, err error) {
 	if !errors.As(r.Cause, new(unusableLine)) {
 		j := toJSON(r.Record)
+		if d.describe != nil {
+			if j, err = d.describe(r); err != nil {
+				return nil, err
+			}
+		}
 		j.Error = reason
 		return json.Marshal(j)
 	}
 	var members map[string]json.RawMessage
-	err := json.Unmarshal(r.Record.Value, &members)
+	err = json.Unmarshal(r.Record.Value, &members)
 	if err == nil {
 		members["error"], err = json.Marshal(reason)
 	}

@@ -203,7 +203,11 @@ func (r *reader) offer(ctx context.Context, e *extent, rec *kgo.Record, to recei
 		return nil
 	}
 	r.read++
-	if e != nil && !e.window.Contains(rec.Timestamp.UnixMilli()) {
+	ms := rec.Timestamp.UnixMilli()
+	if e != nil && r.mustTake(rec) {
+		ms = max(ms, e.window.From) // it follows records of the window, whatever its producer's clock said
+	}
+	if e != nil && !e.window.Contains(ms) {
 		r.skips = true
 		return nil
 	}

@@ -104,10 +104,14 @@ func (d *decoder) usesRegistry(ctx context.Context, f serde.Field, format serde.
 	return d.registry != nil
 }
 
+func (d *decoder) mustTake(r *kgo.Record) bool {
+	return d.takesTombstones && r.Value == nil && r.Key != nil
+}
+
 // passes reports whether a record passes all filters. It also returns the decoded value if --where has needed that.
 // It fails if a filter needs a registry that does not answer, because the record may be one that is looked for.
 func (d *decoder) passes(ctx context.Context, r *kgo.Record) (_ *serde.Decoded, passes bool, err error) {
-	if d.takesTombstones && r.Value == nil && r.Key != nil {
+	if d.mustTake(r) {
 		passes, err = d.matchesKey(ctx, r)
 		return nil, passes, err
 	}
