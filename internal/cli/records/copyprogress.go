@@ -128,7 +128,8 @@ func (c *copier) begin(ctx context.Context) error {
 	}
 	if used && !c.appends {
 		return fmt.Errorf("topic %s has records, and no progress of a copy with these flags, so this one might double them. "+
-			"To continue a copy, give the flags of its first run. To add all selected records, whatever it has, add --append", c.target.name)
+			"To continue a copy, give the flags of its first run. To add all selected records, whatever it has, add --append",
+			c.target.name)
 	}
 	p := &c.progress
 	*p = copyProgress{
@@ -186,8 +187,8 @@ func (c *copier) resume(stored string) error {
 			return fmt.Errorf("partition %d of %s has lost records that were copied, as after an unclean election. Copy to a new topic",
 				partition, c.source.name)
 		case p.KeepPartitions && int(partition) >= len(c.target.topic.Partitions) && s.logEnd > s.logStart:
-			return fmt.Errorf("%s has gained partitions, and this copy keeps each record's. First run quire topic add-partitions %s --total %d",
-				c.source.name, c.target.name, len(c.source.topic.Partitions))
+			return fmt.Errorf("%s has gained partitions, and this copy keeps each record's. "+
+				"First run quire topic add-partitions %s --total %d", c.source.name, c.target.name, len(c.source.topic.Partitions))
 		case *position < s.logStart && c.source.configs.Compacted() && p.Copied > 0:
 			return fmt.Errorf("partition %d of %s has deleted records before they were copied, so %s might keep deleted keys. "+
 				"Copy to a new topic", partition, c.source.name, c.target.name)
