@@ -133,6 +133,7 @@ test-oracle: test-wire-oracle ## also the same random operations on Quire's log 
 	QUIRE_KAFKA_LIBS=$(CURDIR)/clients/.cache/java/libs $(go_test) -count=1 -timeout 60m ./internal/storage -run KafkaOracle -first $(FIRST) -seeds $(SEQUENCES)
 	libs=$$(clients/migration/jars 4.4.0) && QUIRE_KAFKA_BROKER_LIBS=$$libs \
 		$(go_test) -count=1 -timeout 60m ./internal/coordinator/group -run KafkaOracle -first $(FIRST) -seeds $(SEQUENCES)
+	libs=$$(clients/migration/jars 4.4.0) && QUIRE_KAFKA_BROKER_LIBS=$$libs $(go_test) -count=1 ./cmd/quire -run ApplyGuideOnKafka
 
 test-wire-oracle: $(if $(TESTED),,build) ## the same random requests to a cluster of Quire and one of Kafka; takes FIRST, SEEDS and TESTED
 	libs=$$(clients/migration/jars 4.4.0) && QUIRE_KAFKA_BROKER_LIBS=$$libs QUIRE_TEST_LONG=ci $(go_test) -count=1 -timeout 60m -parallel 8 \

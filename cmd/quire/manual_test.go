@@ -81,7 +81,7 @@ var (
 	notRunBlock = regexp.MustCompile("<!-- not run: .+ -->\n```sh\n")
 	// testedBlock matches the repeat comment, if there is one, and then the kind and body of a block or of a comment.
 	testedBlock = regexp.MustCompile("(?s)(<!-- repeat -->\n)?(?:```|<!-- )" +
-		"(console|hidden|properties|python|after|needs)(\\s.*?)(?:```|-->)")
+		"(console|hidden|properties|python|yaml|after|needs)(\\s.*?)(?:```|-->)")
 	// stepStart matches a command with its continuation lines.
 	stepStart = regexp.MustCompile(`(?m)^\$ ((?:.*[\\|]\n)*.*)\n`)
 )
@@ -99,7 +99,7 @@ func parseSteps(t *testing.T, pages map[string]string, name, text string) (steps
 				}
 				steps = append(steps, adapt(s)...)
 			}
-		case "properties", "python":
+		case "properties", "python", "yaml":
 			if first := strings.Fields(body); first[0] == "#" {
 				steps = append(steps, step{command: fmt.Sprintf("cat >%s <<'EOF'%sEOF", first[1], body)})
 			}

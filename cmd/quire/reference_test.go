@@ -17,6 +17,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/spf13/cobra"
 
+	"github.com/quire-log/quire/internal/admin/declared"
 	"github.com/quire-log/quire/internal/cli"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/guard"
@@ -29,6 +30,11 @@ const generated = "Generated from the code by `make docs`; do not edit.\n\n"
 
 func TestReferencePages(t *testing.T) {
 	pages := map[string]string{"commands.md": commandsPage(t), "monitoring.md": monitoringPage(t), "guards.md": guardsPage()}
+	var schema strings.Builder
+	if err := command.WriteJSON(&schema, declared.JSONSchema()); err != nil {
+		t.Fatal(err)
+	}
+	pages["apply.schema.json"] = schema.String()
 	for name, want := range pages {
 		path := filepath.Join("../../docs/reference", name)
 		if *update {

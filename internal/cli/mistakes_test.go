@@ -13,23 +13,30 @@ func TestDryRunsChangeNothing(t *testing.T) {
 	u.run("consume t --group g --count 1", 0, "a")
 	u.run("quota set --user ann --produce 1MiB", 0, "")
 	state := func() (all string) {
-		for _, line := range []string{"topic list", "topic config t", "cluster config", "quota list"} {
+		for _, line := range []string{"topic list", "topic config t", "cluster config", "quota list", "user list"} {
 			all += u.run(line, 0, "")
 		}
 		return all
 	}
 	before := state()
 	for line, plan := range map[string]string{
-		"topic delete t":                     "Would delete t (up to 1 record)",
-		"topic add-partitions t --total 2":   "from 1 to 2 partitions",
-		"topic config t retention.ms=1d":     "to 86400000 (1d) can delete records",
-		"topic config t segment.ms=1d":       "Would change segment.ms",
-		"cluster config log.retention.ms=1d": "can delete records",
-		"group delete g":                     "Would delete g",
-		"quota delete --user ann":            "Would delete 1 quota",
+		"topic delete t":                      "all records of t: up to 1 record",
+		"topic add-partitions t --total 2":    "partitions: 1 -> 2...50% of the keys",
+		"topic config t retention.ms=1d":      "7d (default) -> 1d...older than 1d",
+		"topic config t segment.ms=1d":        "segment.ms: 7d (default) -> 1d",
+		"cluster config log.retention.ms=1d":  "records of t that are older than 1d",
+		"group delete g":                      "Would delete g",
+		"quota delete --user ann":             "produce: 1MiB -> not set",
+		"quota set --user ann --produce 1MiB": "There is nothing to change",
+		"topic config t --reset segment.ms":   "There is nothing to change",
 	} {
 		u.run(line+" --dry-run --yes", 0, plan+"...Nothing was changed.")
 	}
+	u.run("topic create new -p 2 --dry-run", 0, "+ topic new\n partitions: 2\nNothing was changed.")
+	u.run("topic create t --dry-run", 1, "already exists")
+	u.run("topic create new -r 3 --dry-run", 1, "only 1 broker")
+	u.run("user create ann --dry-run", 0, "+ user ann\n password: [hidden]\nNothing was changed.")
+	u.run("acl add ann --producer --topic t --dry-run", 1, "no authorizer")
 	u.run("topic config t retention.ms=1d --dry-run --json", 0, `"dryRun": true`)
 	u.run("cluster config num.io.threads=1000 --dry-run", 1, "num.io.threads")
 	u.run("group list", 0, "\ng ")

@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quire-log/quire/internal/cli/acls"
+	"github.com/quire-log/quire/internal/cli/apply"
 	"github.com/quire-log/quire/internal/cli/backup"
 	"github.com/quire-log/quire/internal/cli/clients"
 	"github.com/quire-log/quire/internal/cli/cluster"
@@ -64,6 +65,7 @@ func sections() []section {
 		{"Connect and control access", []declaration{
 			{"profile", profiles.Command}, {"user", users.Command}, {"acl", acls.Command}, {"quota", quotas.Command},
 		}},
+		{"Keep topics and rights in files", []declaration{{"export", apply.Export}, {"apply", apply.Command}}},
 		{"Operate and diagnose", []declaration{
 			{"cluster", clusterCommand}, {"client", clients.Command}, {"backup", backup.Command}, {"mirror", mirrorCommand},
 			{"doctor", doctor.Command}, {"explain", explain.Command}, {"config", serve.ConfigCommand},
@@ -151,6 +153,7 @@ var triedCommands = map[string]string{
 	"status": "quire cluster status", "health": "quire cluster status", "rebalance": "quire cluster rebalance", "lag": "quire group lag",
 	"topics": "quire topic or kafka-topics", "groups": "quire group or kafka-groups", "acls": "quire acl or kafka-acls",
 	"clients": "quire client list", "connections": "quire client list",
+	"plan": "quire apply --dry-run", "diff": "quire apply --check",
 	"start": "quire serve", "login": "quire profile save", "security": "quire acl or quire user",
 	"registry": "quire schema", "schema-registry": "quire schema", "subjects": "quire schema list",
 }

@@ -26,9 +26,9 @@ var (
 	readAll    = permission{what: "read", onRegistry: acl.Read}
 )
 
-// topicOf returns the topic whose ACLs apply to a subject: "orders" for "orders-value", in any context. For a subject that is not
+// TopicOf returns the topic whose ACLs apply to a subject: "orders" for "orders-value", in any context. For a subject that is not
 // named after a topic's keys or values, it is the subject's own name.
-func topicOf(name string) string {
+func TopicOf(name string) string {
 	_, subject := splitName(name)
 	if topic, ok := strings.CutSuffix(subject, "-value"); ok {
 		return topic
@@ -36,12 +36,12 @@ func topicOf(name string) string {
 	return strings.TrimSuffix(subject, "-key")
 }
 
-func (p permission) appliesTo(name string) bool { return p.onSubject != 0 && topicOf(name) != "" }
+func (p permission) appliesTo(name string) bool { return p.onSubject != 0 && TopicOf(name) != "" }
 
 // heldBy lets a Deny on the subject's topic win, as it does for that topic's records. An ACL for all topics covers the registry's too.
 func (p permission) heldBy(s acl.Session, name string) bool {
 	if p.appliesTo(name) {
-		if d := s.Decide(p.onSubject, acl.Topic, topicOf(name)); d.Allowed || d.Rule != nil {
+		if d := s.Decide(p.onSubject, acl.Topic, TopicOf(name)); d.Allowed || d.Rule != nil {
 			return d.Allowed
 		}
 	}
@@ -73,7 +73,7 @@ func (c *call) require(p permission, name string) error {
 	operation, topic := p.onRegistry, Topic
 	needed := fmt.Sprintf("%v on the topic %q", operation, topic)
 	if p.appliesTo(name) {
-		operation, topic = p.onSubject, topicOf(name)
+		operation, topic = p.onSubject, TopicOf(name)
 		needed = fmt.Sprintf("%v on the topic %q, or %s", operation, topic, needed)
 		if c.session.Decide(operation, acl.Topic, topic).Rule != nil {
 			needed = fmt.Sprintf("%v on the topic %q, which an ACL denies", operation, topic)

@@ -1,6 +1,7 @@
 package manage
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/security/acl"
 )
 
@@ -129,4 +131,18 @@ func (g Grant) OperationsOn(typ kmsg.ACLResourceType) (operations []kmsg.ACLOper
 		operations = append(operations, o)
 	}
 	return operations, nil
+}
+
+// ComparePatterns orders resources by type and name.
+func ComparePatterns(a, b client.ACLPattern) int {
+	return cmp.Or(cmp.Compare(a.Type, b.Type), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Pattern, b.Pattern))
+}
+
+// SortACLs sorts ACLs in place, by principal and resource, and drops the repeated ones.
+func SortACLs(all []client.ACL) []client.ACL {
+	slices.SortFunc(all, func(a, b client.ACL) int {
+		return cmp.Or(cmp.Compare(a.Principal, b.Principal), ComparePatterns(a.ACLPattern, b.ACLPattern),
+			cmp.Compare(a.Permission, b.Permission), cmp.Compare(a.Host, b.Host), cmp.Compare(a.Operation, b.Operation))
+	})
+	return slices.Compact(all)
 }

@@ -70,7 +70,7 @@ func CanDelete(key string, old *Setting, value *string) bool {
 		return !enables && old != nil && strings.EqualFold(old.Value, "true")
 	case "retention.hold.groups":
 		return old != nil && (value == nil || hasOtherItems(old.Value, *value))
-	case "retention.hold.max.ms", "retention.hold.max.bytes": // DescribeConfigs returns these only where they are set
+	case "min.compaction.lag.ms", "retention.hold.max.ms", "retention.hold.max.bytes": // holds are described only where they are set
 		return old != nil && value != nil && lowersLimit(old, value)
 	case "retention.ms", "retention.bytes", "cleanup.policy":
 		switch {

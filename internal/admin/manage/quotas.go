@@ -1,6 +1,8 @@
 package manage
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -13,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/units"
+	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/security/quota"
 )
 
@@ -148,6 +151,16 @@ func NewQuotaChange(entity QuotaEntity, limits map[string]*string) (QuotaChange,
 	return c, nil
 }
 
+// QuotaChangeOf is the inverse of Limits.
+func QuotaChangeOf(entity QuotaEntity, limits map[string]*float64) QuotaChange {
+	c := QuotaChange{Entity: entity}
+	for _, key := range slices.Sorted(maps.Keys(limits)) {
+		op := kmsg.AlterClientQuotasRequestEntryOp{Key: key, Value: *cmp.Or(limits[key], new(0.0)), Remove: limits[key] == nil}
+		c.ops = append(c.ops, op)
+	}
+	return c
+}
+
 // Preview describes the change, as in "All users: 10 B/s for producing".
 func (c QuotaChange) Preview() string {
 	var parts []string
@@ -165,6 +178,17 @@ func (c QuotaChange) Preview() string {
 	return c.Entity.String() + ": " + strings.Join(parts, ", ")
 }
 
+// Limits returns the new limits by key. One that is removed is nil.
+func (c QuotaChange) Limits() map[string]*float64 {
+	limits := map[string]*float64{}
+	for _, op := range c.ops {
+		if limits[op.Key] = nil; !op.Remove {
+			limits[op.Key] = &op.Value
+		}
+	}
+	return limits
+}
+
 // LimitsEverybody reports whether the change sets a limit for a default entity. The user must confirm such a change.
 func (c QuotaChange) LimitsEverybody() bool {
 	setsLimit := slices.ContainsFunc(c.ops, func(op kmsg.AlterClientQuotasRequestEntryOp) bool { return !op.Remove })
@@ -178,4 +202,16 @@ func (c QuotaChange) Request() *kmsg.AlterClientQuotasRequest {
 		entry.Entity = append(entry.Entity, kmsg.AlterClientQuotasRequestEntryEntity{Type: typ, Name: c.Entity[typ]})
 	}
 	return &kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{entry}}
+}
+
+// DescribeQuotas returns all quotas of a cluster.
+func DescribeQuotas(ctx context.Context, a *client.Admin) ([]Quota, error) {
+	resp, err := client.Call[*kmsg.DescribeClientQuotasResponse](ctx, a, "describeClientQuotas", kmsg.NewPtrDescribeClientQuotasRequest())
+	if err == nil {
+		err = client.BrokerError(resp.ErrorCode, resp.ErrorMessage)
+	}
+	if err != nil {
+		return nil, client.Needs(err, "DescribeConfigs on the cluster")
+	}
+	return Quotas(resp), nil
 }

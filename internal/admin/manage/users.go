@@ -1,6 +1,7 @@
 package manage
 
 import (
+	"context"
 	"crypto/pbkdf2"
 	"crypto/rand"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/security/auth"
 )
 
@@ -111,4 +113,22 @@ func (c Credentials) each(change func(mechanism string) error) error {
 		}
 	}
 	return nil
+}
+
+// DescribeUsers returns the SCRAM credentials of every user.
+func DescribeUsers(ctx context.Context, a *client.Admin) (map[string]Credentials, error) {
+	req := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
+	resp, err := client.Call[*kmsg.DescribeUserSCRAMCredentialsResponse](ctx, a, "describeUserScramCredentials", req)
+	if err == nil {
+		err = client.BrokerError(resp.ErrorCode, resp.ErrorMessage)
+	}
+	if err != nil {
+		return nil, client.Needs(err, "Describe on the cluster")
+	}
+	for _, r := range resp.Results {
+		if err := client.BrokerError(r.ErrorCode, r.ErrorMessage); err != nil {
+			return nil, err
+		}
+	}
+	return Users(resp), nil
 }

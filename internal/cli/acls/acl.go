@@ -1,7 +1,6 @@
 package acls
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/admin/declared"
 	"github.com/quire-log/quire/internal/admin/manage"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
@@ -82,6 +82,7 @@ func aclAdd(env command.Env) *cobra.Command {
 		ValidArgsFunction: command.ByPosition(connect.CompleteUsers),
 	}
 	conn, f, asJSON := connect.FlagsWithTimeout(c), newRuleFlags(c), command.JSONFlag(c)
+	dryRun := command.DryRunFlag(c)
 	c.RunE = func(_ *cobra.Command, words []string) error {
 		rules, err := f.rules(manage.PrincipalOf(words[0]))
 		onGroup := func(r client.ACL) bool { return r.Type == kmsg.ACLResourceTypeGroup }
@@ -97,6 +98,9 @@ func aclAdd(env command.Env) *cobra.Command {
 			return command.Usagef("%v", err)
 		}
 		return conn.Run(func(ctx context.Context, a *client.Admin) error {
+			if *dryRun {
+				return connect.PreviewUser(ctx, env, a, manage.PrincipalOf(words[0]), declared.User{ACLs: rules}, *asJSON)
+			}
 			if err := a.CreateACLs(ctx, rules); err != nil {
 				return refusal(err, "Alter")
 			}
@@ -149,12 +153,12 @@ func aclRemove(env command.Env) *cobra.Command {
 			if len(found) == 0 {
 				return fmt.Errorf("no ACL of %s matches; see quire acl list", principal)
 			}
+			if *dryRun {
+				return connect.PreviewUser(ctx, env, a, principal, declared.User{Withdrawn: found}, false)
+			}
 			count := command.Count(int64(len(found)), "ACL")
 			if err := writeACLs(env.Stdout, found, false); err != nil {
 				return err
-			}
-			if *dryRun {
-				return command.PrintPlan(env, fmt.Sprintf("Would remove %s from %s.", count, a.Address()), false)
 			}
 			if err := command.Confirm(ctx, env, fmt.Sprintf("Remove %s from %s?", count, a.Address()), *yes); err != nil {
 				return err
@@ -188,7 +192,7 @@ func resourceFlags(c *cobra.Command) func(kmsg.ACLResourcePatternType) []client.
 		if *cluster {
 			found = append(found, client.ClusterPattern)
 		}
-		slices.SortFunc(found, comparePatterns)
+		slices.SortFunc(found, manage.ComparePatterns)
 		return found
 	}
 }
@@ -254,7 +258,7 @@ func (f *ruleFlags) rules(principal string) ([]client.ACL, error) {
 			rules = append(rules, client.ACL{ACLPattern: p, ACLEntry: entry})
 		}
 	}
-	return sortACLs(rules), nil
+	return manage.SortACLs(rules), nil
 }
 
 func describeACLs(ctx context.Context, a *client.Admin, of []client.ACLPattern) ([]client.ACL, error) {
@@ -262,7 +266,7 @@ func describeACLs(ctx context.Context, a *client.Admin, of []client.ACLPattern) 
 	if err != nil {
 		return nil, refusal(err, "Describe")
 	}
-	return sortACLs(all), nil
+	return manage.SortACLs(all), nil
 }
 
 // refusal explains the failure of a request that needs an operation on the cluster.
@@ -271,18 +275,6 @@ func refusal(err error, operation string) error {
 		return errors.New(manage.NoAuthorizer)
 	}
 	return client.Needs(err, operation+" on the cluster")
-}
-
-func comparePatterns(a, b client.ACLPattern) int {
-	return cmp.Or(cmp.Compare(a.Type, b.Type), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Pattern, b.Pattern))
-}
-
-func sortACLs(all []client.ACL) []client.ACL {
-	slices.SortFunc(all, func(a, b client.ACL) int {
-		return cmp.Or(cmp.Compare(a.Principal, b.Principal), comparePatterns(a.ACLPattern, b.ACLPattern),
-			cmp.Compare(a.Permission, b.Permission), cmp.Compare(a.Host, b.Host), cmp.Compare(a.Operation, b.Operation))
-	})
-	return slices.Compact(all)
 }
 
 func writeACLs(w io.Writer, all []client.ACL, asJSON bool) error {

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/quire-log/quire/internal/admin/manage"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
 )
@@ -28,7 +29,7 @@ var (
 	CompleteTopics = CompleteFrom(func(ctx context.Context, a *client.Admin) ([]string, error) { return a.TopicNames(ctx) })
 
 	CompleteUsers = CompleteFrom(func(ctx context.Context, a *client.Admin) ([]string, error) {
-		users, err := Users(ctx, a)
+		users, err := manage.DescribeUsers(ctx, a)
 		return slices.Sorted(maps.Keys(users)), err
 	})
 

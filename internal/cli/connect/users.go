@@ -7,30 +7,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/quire-log/quire/internal/admin/manage"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
 )
-
-// Users returns the SCRAM credentials of every user.
-func Users(ctx context.Context, a *client.Admin) (map[string]manage.Credentials, error) {
-	req := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
-	resp, err := client.Call[*kmsg.DescribeUserSCRAMCredentialsResponse](ctx, a, "describeUserScramCredentials", req)
-	if err == nil {
-		err = client.BrokerError(resp.ErrorCode, resp.ErrorMessage)
-	}
-	if err != nil {
-		return nil, client.Needs(err, "Describe on the cluster")
-	}
-	for _, r := range resp.Results {
-		if err := client.BrokerError(r.ErrorCode, r.ErrorMessage); err != nil {
-			return nil, err
-		}
-	}
-	return manage.Users(resp), nil
-}
 
 // NoteUnknownUser prints a note if the cluster has SCRAM users and name is not one of them. That is no error, because the user may
 // log in another way or be created later.
@@ -39,7 +19,7 @@ func NoteUnknownUser(ctx context.Context, env command.Env, a *client.Admin, name
 	if name == "*" || isCertificateSubject {
 		return
 	}
-	users, err := Users(ctx, a)
+	users, err := manage.DescribeUsers(ctx, a)
 	if err != nil || len(users) == 0 || users[name] != nil { // the command does not need the right to list users
 		return
 	}

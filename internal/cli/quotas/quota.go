@@ -12,7 +12,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/admin/declared"
 	"github.com/quire-log/quire/internal/admin/manage"
+	"github.com/quire-log/quire/internal/admin/plan"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
@@ -109,7 +111,7 @@ func quotaList(env command.Env) *cobra.Command {
 	conn, asJSON := connect.FlagsWithTimeout(c), command.JSONFlag(c)
 	c.RunE = func(_ *cobra.Command, _ []string) error {
 		return conn.Run(func(ctx context.Context, a *client.Admin) error {
-			all, err := describeQuotas(ctx, a)
+			all, err := manage.DescribeQuotas(ctx, a)
 			if err != nil {
 				return err
 			}
@@ -179,11 +181,10 @@ func quotaSet(env command.Env) *cobra.Command {
 			if user := entity[manage.QuotaUser]; user != nil {
 				connect.NoteUnknownUser(ctx, env, a, *user)
 			}
-			fmt.Fprintln(env.Stdout, command.Printable(change.Preview()))
 			if *dryRun {
-				fmt.Fprintln(env.Stdout, "Nothing was changed.")
-				return nil
+				return preview(ctx, env, a, change)
 			}
+			fmt.Fprintln(env.Stdout, command.Printable(change.Preview()))
 			question := fmt.Sprintf("This limits everybody without a quota of their own on %s. Continue?", a.Address())
 			if err := command.Confirm(ctx, env, question, *yes || !change.LimitsEverybody()); err != nil {
 				return err
@@ -219,7 +220,7 @@ func quotaDelete(env command.Env) *cobra.Command {
 		}
 		maps.DeleteFunc(chosen, func(_ string, given *bool) bool { return !*given })
 		return conn.Run(func(ctx context.Context, a *client.Admin) error {
-			all, err := describeQuotas(ctx, a)
+			all, err := manage.DescribeQuotas(ctx, a)
 			if err != nil {
 				return err
 			}
@@ -238,11 +239,11 @@ func quotaDelete(env command.Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if *dryRun {
+				return preview(ctx, env, a, change)
+			}
 			fmt.Fprintln(env.Stdout, command.Printable(change.Preview()))
 			count := command.Count(int64(len(removed)), "quota")
-			if *dryRun {
-				return command.PrintPlan(env, fmt.Sprintf("Would delete %s from %s.", count, a.Address()), false)
-			}
 			if err := command.Confirm(ctx, env, fmt.Sprintf("Delete %s from %s?", count, a.Address()), *yes); err != nil {
 				return err
 			}
@@ -256,23 +257,18 @@ func quotaDelete(env command.Env) *cobra.Command {
 	return c
 }
 
+func preview(ctx context.Context, env command.Env, a *client.Admin, change manage.QuotaChange) error {
+	want, q := declared.NewPartial(), declared.Quota{Entity: change.Entity, Limits: change.Limits()}
+	want.Quotas[q.Name()] = q
+	return connect.Preview(ctx, env, plan.Cluster{Admin: a}, want, false)
+}
+
 // sameName compares the names of two entities; nil is the default.
 func sameName(a, b *string) bool {
 	if a == nil || b == nil {
 		return a == b
 	}
 	return *a == *b
-}
-
-func describeQuotas(ctx context.Context, a *client.Admin) ([]manage.Quota, error) {
-	resp, err := client.Call[*kmsg.DescribeClientQuotasResponse](ctx, a, "describeClientQuotas", kmsg.NewPtrDescribeClientQuotasRequest())
-	if err == nil {
-		err = client.BrokerError(resp.ErrorCode, resp.ErrorMessage)
-	}
-	if err != nil {
-		return nil, client.Needs(err, "DescribeConfigs on the cluster")
-	}
-	return manage.Quotas(resp), nil
 }
 
 func alterQuotas(ctx context.Context, a *client.Admin, change manage.QuotaChange) error {

@@ -1,7 +1,6 @@
 package schemas
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -9,6 +8,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"github.com/quire-log/quire/internal/admin/declared"
+	"github.com/quire-log/quire/internal/admin/manage"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/command"
 )
@@ -16,8 +17,6 @@ import (
 const compatibilityAbout = `Prints or sets the compatibility level of a subject. Without a subject, it is the registry's default.
 With BACKWARD, a reader with a new schema can read the data of the last version. With FORWARD, a reader with the last version
 can read new data. FULL is both, and NONE is neither. The levels that end in _TRANSITIVE apply to all earlier versions.`
-
-var levels = []string{"BACKWARD", "BACKWARD_TRANSITIVE", "FORWARD", "FORWARD_TRANSITIVE", "FULL", "FULL_TRANSITIVE", "NONE"}
 
 func compatibility(env command.Env) *cobra.Command {
 	c := &cobra.Command{
@@ -29,19 +28,24 @@ func compatibility(env command.Env) *cobra.Command {
 	}
 	t := targetFlags(c, connect.FlagsWithTimeout(c))
 	wanted := c.Flags().String("set", "", "set the `LEVEL`")
-	command.Offer(c.Flags(), "set", levels...)
+	command.Offer(c.Flags(), "set", manage.CompatibilityLevels...)
 	yes, asJSON := command.YesFlag(c), command.JSONFlag(c)
 	dryRun := command.DryRunFlag(c)
 	c.RunE = func(_ *cobra.Command, words []string) error {
 		subject, sets := strings.Join(words, ""), c.Flags().Changed("set")
 		var level sr.CompatibilityLevel
 		if sets && level.UnmarshalText([]byte(strings.ReplaceAll(*wanted, "-", "_"))) != nil {
-			return command.Usagef("no level %q: expected one of %s", *wanted, strings.Join(levels, ", "))
+			return command.Usagef("no level %q: expected one of %s", *wanted, strings.Join(manage.CompatibilityLevels, ", "))
 		}
 		return t.run(func(ctx context.Context, r registry) error {
 			if sets && *dryRun {
-				plan := fmt.Sprintf("Would set the level of %s to %v.", cmp.Or(subject, "all subjects without their own"), level)
-				return command.PrintPlan(env, plan, *asJSON)
+				want := declared.NewPartial()
+				if subject == "" {
+					want.Compatibility = level.String()
+				} else {
+					want.Subjects[subject] = declared.Subject{Compatibility: level.String()}
+				}
+				return r.preview(ctx, env, want, *asJSON)
 			}
 			if sets && subject == "" {
 				question := fmt.Sprintf("Set the level of all subjects without their own to %v, in %s?", level, r.name)

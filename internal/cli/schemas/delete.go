@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"github.com/quire-log/quire/internal/admin/manage"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/command/builtin"
@@ -121,7 +122,7 @@ func (d *deletion) findVersions(ctx context.Context, r registry) error {
 	}
 	d.Versions = all
 	if !d.Permanent {
-		if d.Versions, err = r.api.SubjectVersions(ctx, d.Subject); err != nil && !hasCode(err, sr.ErrSubjectNotFound) {
+		if d.Versions, err = r.api.SubjectVersions(ctx, d.Subject); err != nil && !manage.HasSchemaCode(err, sr.ErrSubjectNotFound) {
 			return err
 		}
 	}
@@ -154,12 +155,12 @@ func (d *deletion) run(ctx context.Context, r registry) error {
 		return err
 	}
 	err := remove(sr.SoftDelete)
-	wasSoftDeleted := hasCode(err, sr.ErrSubjectSoftDeleted, sr.ErrSchemaVersionSoftDeleted)
+	wasSoftDeleted := manage.HasSchemaCode(err, sr.ErrSubjectSoftDeleted, sr.ErrSchemaVersionSoftDeleted)
 	if !d.Permanent || (err != nil && !wasSoftDeleted) {
 		return err
 	}
 	if err := remove(sr.HardDelete); err != nil {
-		return fmt.Errorf("%v is soft-deleted, but its permanent deletion has failed: %s", d, explain(ctx, err, r.name))
+		return fmt.Errorf("%v is soft-deleted, but its permanent deletion has failed: %s", d, manage.ExplainRegistry(ctx, err, r.name))
 	}
 	return nil
 }

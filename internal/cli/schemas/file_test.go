@@ -7,6 +7,8 @@ import (
 	"golang.org/x/text/encoding/unicode"
 
 	"github.com/quire-log/quire/internal/testing/must"
+
+	"github.com/quire-log/quire/internal/admin/manage"
 )
 
 func TestFilesReadAsPeopleSaveThem(t *testing.T) {
@@ -42,7 +44,7 @@ func TestTypeOf(t *testing.T) {
 		{"-", "<html>", "give --type"},
 		{"a.avdl", "protocol P {}", "Avro IDL"},
 	} {
-		got, err := typeOf(c.path, c.text)
+		got, err := manage.SchemaTypeOf(c.path, c.text, "--type")
 		if (err == nil && got.String() != c.want) || (err != nil && !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s %s: got %v, %v, want %s", c.path, c.text, got, err, c.want)
 		}

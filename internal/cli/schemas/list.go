@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"github.com/quire-log/quire/internal/admin/manage"
 	"github.com/quire-log/quire/internal/base/deadline"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/command"
@@ -93,7 +94,7 @@ func (r registry) warnOfDamage(ctx context.Context, stderr io.Writer) error {
 	var damaged []schemaregistry.Damage
 	err := r.api.Do(ctx, http.MethodGet, "/quire/damaged-records", nil, &damaged)
 	isUnknown := !r.IsBuiltIn() && ctx.Err() == nil
-	if err != nil && !isUnknown && !hasStatus(err, http.StatusForbidden) {
+	if err != nil && !isUnknown && !manage.HasSchemaStatus(err, http.StatusForbidden) {
 		return err
 	}
 	for _, d := range damaged[:min(len(damaged), shownMax)] {

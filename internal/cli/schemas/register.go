@@ -11,6 +11,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"github.com/quire-log/quire/internal/admin/declared"
+	"github.com/quire-log/quire/internal/admin/manage"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/command"
 )
@@ -29,7 +31,11 @@ func register(env command.Env) *cobra.Command {
 		Long:    registerAbout,
 		Example: registerExample,
 	}
+	dryRun := command.DryRunFlag(c)
 	runOnProposal(c, env, func(ctx context.Context, r registry, p proposal, asJSON bool) error {
+		if *dryRun {
+			return r.preview(p.withParams(ctx), env, p.declaration(), asJSON)
+		}
 		result, err := r.register(ctx, p)
 		switch {
 		case err != nil:
@@ -63,6 +69,15 @@ func runOnProposal(c *cobra.Command, env command.Env, run func(ctx context.Conte
 	}
 }
 
+func (p proposal) declaration() *declared.Set {
+	want, schema := declared.NewPartial(), declared.Schema{Type: p.schema.Type, Text: p.schema.Schema}
+	for _, ref := range p.schema.References {
+		schema.References = append(schema.References, declared.Reference(ref))
+	}
+	want.Subjects[p.subject] = declared.Subject{Versions: []declared.Schema{schema}}
+	return want
+}
+
 type registration struct {
 	Subject string `json:"subject"`
 	Version int    `json:"version"`
@@ -80,9 +95,9 @@ func (r registry) register(ctx context.Context, p proposal) (registration, error
 
 	var after sr.SubjectSchema
 	err = r.api.Do(withParams, http.MethodPost, "/subjects/"+url.PathEscape(p.subject)+"/versions", p.schema, &after)
-	if hasStatus(err, http.StatusConflict) {
+	if manage.HasSchemaStatus(err, http.StatusConflict) {
 		if v, err := r.test(ctx, p); err == nil && len(v.Problems) > 0 {
-			return registration{}, errors.New(v.refusal(p))
+			return registration{}, errors.New(p.refusal(v))
 		}
 	}
 	if err != nil {
@@ -90,7 +105,8 @@ func (r registry) register(ctx context.Context, p proposal) (registration, error
 	}
 	if after.Version == 0 { // older registries answer with the id alone
 		if after, err = r.api.LookupSchema(withParams, p.subject, p.schema); err != nil {
-			return registration{}, fmt.Errorf("the schema is registered, but its version is unknown: %s", explain(ctx, err, r.name))
+			cause := manage.ExplainRegistry(ctx, err, r.name)
+			return registration{}, fmt.Errorf("the schema is registered, but its version is unknown: %w", cause)
 		}
 	}
 	return registration{p.subject, after.Version, after.ID, !existed || before.Version != after.Version}, nil
@@ -125,7 +141,7 @@ func check(env command.Env) *cobra.Command {
 		case asJSON:
 			err = command.WriteJSON(env.Stdout, v)
 		default:
-			fmt.Fprintln(env.Stdout, v.text(p))
+			fmt.Fprintln(env.Stdout, p.verdict(v))
 		}
 		if err == nil && !v.Compatible {
 			return command.Exit(command.ExitFailure)
@@ -135,59 +151,21 @@ func check(env command.Env) *cobra.Command {
 	return c
 }
 
-// A compatibilityResult says whether a subject would take a schema.
-type compatibilityResult struct {
-	Subject    string `json:"subject"`
-	Compatible bool   `json:"compatible"`
-	// NewSubject tells a misspelt subject, with which every valid schema is compatible, from the one that was meant.
-	NewSubject bool     `json:"newSubject"`
-	Level      string   `json:"compatibility"`
-	Problems   []string `json:"problems"`
+func (r registry) test(ctx context.Context, p proposal) (manage.SchemaVerdict, error) {
+	return manage.TestSchema(p.withParams(ctx), r.Registry, p.subject, p.schema)
 }
 
-// isNotOffered reports whether a registry lacks the route of a request.
-func isNotOffered(err error) bool {
-	return hasStatus(err, http.StatusNotFound, http.StatusMethodNotAllowed) && !hasCode(err, sr.ErrSubjectNotFound)
-}
-
-func (r registry) test(ctx context.Context, p proposal) (v compatibilityResult, err error) {
-	const asForRegistration = -2 // the versions that the subject's level demands
-	v = compatibilityResult{Subject: p.subject, Problems: []string{}}
-	if v.Level, err = r.Compatibility(ctx, p.subject); err != nil {
-		return v, err
-	}
-	_, err = r.api.SubjectVersions(ctx, p.subject)
-	if v.NewSubject = hasCode(err, sr.ErrSubjectNotFound); err != nil && !v.NewSubject {
-		return v, err
-	}
-	ctx = sr.WithParams(p.withParams(ctx), sr.Verbose, sr.RawParams(url.Values{"explain": {"true"}}))
-	result, err := r.api.CheckCompatibility(ctx, p.subject, asForRegistration, p.schema)
-	if isNotOffered(err) {
-		result, err = r.api.CheckCompatibility(ctx, p.subject, latest, p.schema)
-	}
-	switch {
-	case hasStatus(err, http.StatusUnprocessableEntity):
-		result.Messages = []string{err.Error()}
-	case v.NewSubject && hasCode(err, sr.ErrSubjectNotFound, sr.ErrVersionNotFound):
-		result.Is = true
-	case err != nil:
-		return v, err
-	}
-	v.Compatible, v.Problems = result.Is, append(v.Problems, result.Messages...)
-	return v, nil
-}
-
-func (v compatibilityResult) text(p proposal) string {
+func (p proposal) verdict(v manage.SchemaVerdict) string {
 	switch {
 	case !v.Compatible:
-		return v.refusal(p)
+		return p.refusal(v)
 	case v.NewSubject:
 		return command.Printable(fmt.Sprintf("%s can be registered: %s has no versions yet.", p.source, v.Subject))
 	}
 	return command.Printable(fmt.Sprintf("%s is compatible with %s (%s).", p.source, v.Subject, v.Level))
 }
 
-func (v compatibilityResult) refusal(p proposal) string {
+func (p proposal) refusal(v manage.SchemaVerdict) string {
 	lines := []string{command.Printable(fmt.Sprintf("%s cannot be registered under %s (%s).", p.source, v.Subject, v.Level))}
 	for _, problem := range v.Problems {
 		lines = append(lines, "- "+command.Printable(problem))

@@ -4,14 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"github.com/quire-log/quire/internal/admin/declared"
+	"github.com/quire-log/quire/internal/admin/manage"
+	"github.com/quire-log/quire/internal/admin/plan"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
@@ -71,6 +72,11 @@ type registry struct {
 	cluster *client.Admin // nil unless this is a cluster's own registry
 }
 
+func (r registry) preview(ctx context.Context, env command.Env, want *declared.Set, asJSON bool) error {
+	open := func(context.Context) (*serde.Registry, error) { return r.Registry, nil }
+	return connect.Preview(ctx, env, plan.Cluster{Admin: r.cluster, Registry: open}, want, asJSON)
+}
+
 // run does a command's work within its deadline. With a configured registry, it needs no broker.
 func (t target) run(work func(context.Context, registry) error) error {
 	if t.cmd.Flags().Changed("schema-registry") && strings.TrimSpace(*t.url) == "" { // often an unset variable in a script
@@ -114,44 +120,12 @@ func use(ctx context.Context, r *serde.Registry, cluster *client.Admin, work fun
 	} else if urls, ok := api.OptValue(sr.URLs).([]string); ok {
 		name = strings.Join(urls, ",")
 	}
-	return explain(ctx, work(ctx, registry{r, api, name, cluster}), name)
-}
-
-// explain rewords the errors of package sr, which quote whole requests and responses.
-func explain(ctx context.Context, err error, name string) error {
-	refusal, refused := errors.AsType[*sr.ResponseError](err)
-	failure, failed := errors.AsType[*url.Error](err)
-	switch {
-	case refused && refusal.StatusCode == http.StatusUnauthorized:
-		return fmt.Errorf("the schema registry at %s needs a login, or has refused yours: "+
-			"check basic.auth.user.info in the profile or in --command-config", name)
-	case refused && refusal.ErrorCode == 0:
-		return fmt.Errorf("%s answers with HTTP status %d, and not as a schema registry: check its URL", name, refusal.StatusCode)
-	case refused:
-		return fmt.Errorf("%.2000s", refusal.Message)
-	case failed && ctx.Err() != nil:
-		return fmt.Errorf("the schema registry at %s did not answer in time", name)
-	case failed:
-		return fmt.Errorf("the schema registry at %s does not answer: %w", name, failure.Err)
-	}
-	return err
-}
-
-// hasCode reports whether a registry has refused a request with one of these errors.
-func hasCode(err error, codes ...*sr.Error) bool {
-	refusal, refused := errors.AsType[*sr.ResponseError](err)
-	return refused && slices.ContainsFunc(codes, func(e *sr.Error) bool { return e.Code == refusal.ErrorCode })
-}
-
-// hasStatus reports whether a registry has refused a request with one of these HTTP statuses.
-func hasStatus(err error, statuses ...int) bool {
-	refusal, refused := errors.AsType[*sr.ResponseError](err)
-	return refused && slices.Contains(statuses, refusal.StatusCode)
+	return manage.ExplainRegistry(ctx, work(ctx, registry{r, api, name, cluster}), name)
 }
 
 // withSuggestion adds a similar subject to the error for one that does not exist.
 func (r registry) withSuggestion(ctx context.Context, err error, subject string) error {
-	if !hasCode(err, sr.ErrSubjectNotFound) {
+	if !manage.HasSchemaCode(err, sr.ErrSubjectNotFound) {
 		return err
 	}
 	return fmt.Errorf("there is no subject %q%s", subject, r.suggestion(ctx, subject))

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"github.com/quire-log/quire/internal/admin/manage"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/serde"
@@ -98,7 +99,7 @@ func (r registry) schemaByID(ctx context.Context, id int) (shownSchema, error) {
 		return shownSchema{}, err
 	}
 	s := shownSchema{SubjectVersion: serde.VersionOf(sr.SubjectSchema{ID: id, Schema: schema})}
-	if s.UsedBy, err = r.api.SchemaVersionsByID(ctx, id); isNotOffered(err) {
+	if s.UsedBy, err = r.api.SchemaVersionsByID(ctx, id); manage.IsNotOffered(err) {
 		return s, nil
 	}
 	return s, err

@@ -7,6 +7,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/admin/declared"
+	"github.com/quire-log/quire/internal/admin/plan"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
@@ -51,8 +53,9 @@ func AddPartitions(env command.Env) *cobra.Command {
 				return nil
 			}
 			if *dryRun {
-				plan := fmt.Sprintf("Would take %s from %d to %s, which changes the partition of keys.", name, now, wanted)
-				return command.PrintPlan(env, plan, false)
+				want := declared.NewPartial()
+				want.Topics[name] = declared.Topic{Partitions: *total}
+				return connect.Preview(ctx, env, plan.Cluster{Admin: a}, want, false)
 			}
 			question := fmt.Sprintf("Going from %d to %s cannot be undone, and changes the partition of keys in %s on %s. Continue?",
 				now, wanted, name, a.Address())

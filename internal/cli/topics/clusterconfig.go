@@ -10,6 +10,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/admin/declared"
+	"github.com/quire-log/quire/internal/admin/manage"
+	"github.com/quire-log/quire/internal/admin/plan"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
@@ -19,7 +22,7 @@ import (
 
 const clusterConfigAbout = `Shows or changes the dynamic broker configs that hold for the whole cluster.
 They take precedence over each node's file.
-Values take units, as in quire topic config. It asks before a change of retention or of the cleanup policy.`
+Values take units, as in quire topic config. It asks before a change that can delete records.`
 
 const clusterConfigExample = `  quire cluster config
   quire cluster config min.insync.replicas=2 balancer.auto.enable=true
@@ -41,44 +44,42 @@ func ClusterConfig(env command.Env) *cobra.Command {
 	asJSON, yes := command.JSONFlag(c), command.YesFlag(c)
 	dryRun := command.DryRunFlag(c)
 	c.RunE = func(_ *cobra.Command, words []string) error {
-		values, err := parsePairs(words, clusterOption)
+		values, err := parsePairs(words, manage.ClusterOption)
 		if err != nil {
 			return command.Usagef("%v", err)
 		}
-		var request client.ConfigChanges
-		keys := slices.Sorted(maps.Keys(values))
-		for _, key := range keys {
-			request.Add(kmsg.ConfigResourceTypeBroker, "", key, new(values[key]))
+		changes := map[string]*string{}
+		for key, value := range values {
+			changes[key] = &value
 		}
 		for _, key := range *resets {
-			if _, err := clusterOption(key); err != nil {
+			if _, err := manage.ClusterOption(key); err != nil {
 				return command.Usagef("%v", err)
 			}
-			if slices.Contains(keys, key) {
+			if _, twice := changes[key]; twice {
 				return command.Usagef("%s is named twice", key)
 			}
-			request.Add(kmsg.ConfigResourceTypeBroker, "", key, nil)
-			keys = append(keys, key)
+			changes[key] = nil
 		}
-		risks := slices.DeleteFunc(slices.Clone(keys), func(key string) bool {
-			canDelete := strings.Contains(key, "retention.") || key == "log.cleanup.policy"
-			return !canDelete
-		})
 		return conn.Run(func(ctx context.Context, a *client.Admin) error {
-			if len(keys) == 0 {
+			if len(changes) == 0 {
 				return showClusterConfig(ctx, env, a, *asJSON)
 			}
-			change := configChange{request: request, keys: keys, risks: risks, resource: "the cluster", victims: "every topic"}
+			want := declared.NewPartial()
+			want.Settings = canonical(declared.ClusterKind, changes)
 			if *dryRun {
-				return change.preview(ctx, env, a, *asJSON)
+				return connect.Preview(ctx, env, plan.Cluster{Admin: a}, want, *asJSON)
 			}
-			if err := change.apply(ctx, env, a, *yes); err != nil {
+			if err := connect.ConfirmDeletions(ctx, env, a, want, *yes); err != nil {
 				return err
+			}
+			if err := alterConfigs(ctx, a, kmsg.ConfigResourceTypeBroker, "", changes); err != nil {
+				return client.Needs(err, "AlterConfigs on the cluster")
 			}
 			if *asJSON {
 				return showClusterConfig(ctx, env, a, true)
 			}
-			fmt.Fprintf(env.Stdout, "Changed %s for the cluster.\n", strings.Join(keys, ", "))
+			fmt.Fprintf(env.Stdout, "Changed %s for the cluster.\n", strings.Join(slices.Sorted(maps.Keys(changes)), ", "))
 			return nil
 		})
 	}
@@ -115,21 +116,4 @@ func ClusterConfigKeys() (keys []string) {
 		}
 	}
 	return keys
-}
-
-func clusterOption(key string) (*config.Option, error) {
-	switch o, ok := config.BrokerOption(key); {
-	case !ok:
-		var names []string
-		for _, o := range config.Broker() {
-			names = append(names, o.Key)
-		}
-		return nil, fmt.Errorf("no broker config %q%s", key, command.DidYouMean(names, key))
-	case o.Mode == config.ReadOnly:
-		return nil, fmt.Errorf("%s cannot change while a node runs: set it in each node's file, and restart them", key)
-	case metadata.IsState(key):
-		return nil, fmt.Errorf("%s belongs to the commands of quire cluster", key)
-	default:
-		return o, nil
-	}
 }

@@ -13,7 +13,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/admin/declared"
 	"github.com/quire-log/quire/internal/admin/manage"
+	"github.com/quire-log/quire/internal/admin/plan"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
@@ -46,7 +48,7 @@ func Config(env command.Env) *cobra.Command {
 	dryRun := command.DryRunFlag(c)
 	c.RunE = func(_ *cobra.Command, words []string) error {
 		topic := words[0]
-		keys, changes, err := parseConfigWords(words[1:], *resets, topicOption)
+		keys, changes, err := parseConfigWords(words[1:], *resets, manage.TopicOption)
 		if err != nil {
 			return command.Usagef("%v", err)
 		}
@@ -56,18 +58,22 @@ func Config(env command.Env) *cobra.Command {
 			}
 			settings, err := settingsOf(ctx, a, topic)
 			if len(changes) > 0 && (err == nil || client.IsDenied(err)) {
-				change := planChange(topic, settings, changes)
+				want := declared.NewPartial()
+				want.Topics[topic] = declared.Topic{Configs: canonical(declared.TopicKind, changes)}
 				warned := builtin.Warn(ctx, env, a, newValidations(topic, settings, changes))
 				if *dryRun {
-					return change.preview(ctx, env, a, *asJSON)
+					return connect.Preview(ctx, env, plan.Cluster{Admin: a}, want, *asJSON)
 				}
 				if warned && env.Terminal { // a script may register its schemas next
 					if err := command.Confirm(ctx, env, "Continue?", *yes); err != nil {
 						return err
 					}
 				}
-				if err = change.apply(ctx, env, a, *yes); err != nil {
+				if err := connect.ConfirmDeletions(ctx, env, a, want, *yes); err != nil {
 					return err
+				}
+				if err := alterConfigs(ctx, a, kmsg.ConfigResourceTypeTopic, topic, changes); err != nil {
+					return client.Needs(err, "AlterConfigs on topic "+topic)
 				}
 				// Another broker may not show the change yet, and the user may not be allowed to look.
 				if settings, err = settingsOf(ctx, a, topic); client.IsDenied(err) {
@@ -87,7 +93,7 @@ func Config(env command.Env) *cobra.Command {
 			// Brokers describe Quire's own configs only where they are set. A user who may not describe configs has only the changes here.
 			described := len(settings) > len(changes)
 			for _, key := range keys {
-				o, _ := topicOption(key) // checked above
+				o, _ := manage.TopicOption(key) // checked above
 				listed := slices.ContainsFunc(settings, func(s setting) bool { return s.Key == key })
 				if o.Own && described && !listed {
 					settings = append(settings, setting{key, o.Default, "default"})
@@ -138,30 +144,23 @@ func writeSettings(w io.Writer, settings []setting) {
 	command.WriteTable(w, []string{"KEY", "VALUE", "SOURCE"}, rows)
 }
 
-// planChange prepares changes of a topic. now holds its current settings, and is empty if the user may not see them.
-func planChange(topic string, now []setting, changes map[string]*string) configChange {
-	var request client.ConfigChanges
-	var risks []string
-	keys := slices.Sorted(maps.Keys(changes))
-	for _, key := range keys {
-		request.Add(kmsg.ConfigResourceTypeTopic, topic, key, changes[key])
-		var old *manage.Setting
-		if i := slices.IndexFunc(now, func(s setting) bool { return s.Key == key }); i >= 0 {
-			old = &manage.Setting{Value: now[i].Value, Own: now[i].Source == ownSource}
+// canonical returns changes as a plan compares them.
+func canonical(kind declared.Kind, changes map[string]*string) declared.Configs {
+	configs := declared.Configs{}
+	for key, value := range changes {
+		if configs[key] = nil; value != nil {
+			configs[key] = new(declared.Canonical(kind, key, *value))
 		}
-		if !manage.CanDelete(key, old, changes[key]) {
-			continue
-		}
-		risk, to := key, "the cluster's value"
-		if old != nil {
-			risk += " from " + readable(key, old.Value)
-		}
-		if changes[key] != nil {
-			to = readable(key, *changes[key])
-		}
-		risks = append(risks, risk+" to "+to)
 	}
-	return configChange{request: request, keys: keys, risks: risks, resource: "topic " + topic, victims: topic}
+	return configs
+}
+
+func alterConfigs(ctx context.Context, a *client.Admin, typ kmsg.ConfigResourceType, name string, changes map[string]*string) error {
+	var request client.ConfigChanges
+	for _, key := range slices.Sorted(maps.Keys(changes)) {
+		request.Add(typ, name, key, changes[key])
+	}
+	return a.AlterConfigs(ctx, request)
 }
 
 func completeTopicAndKeys(c *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
@@ -195,27 +194,6 @@ func completeConfigs(table func() []config.Option, keys func() []string) cobra.C
 	}
 }
 
-func topicOption(key string) (*config.Option, error) {
-	o, ok := config.Lookup(config.Topic(), key)
-	if ok {
-		return o, nil
-	}
-	switch key {
-	case "partitions", "num.partitions":
-		return nil, fmt.Errorf("no topic config %q; use --partitions for a new topic, and quire topic add-partitions later", key)
-	case "replicas", "replication.factor":
-		return nil, fmt.Errorf("no topic config %q; use --replication-factor for a new topic, and quire topic set-replication later", key)
-	}
-	near := config.Nearest(config.Topic(), key)
-	if _, ok := config.Lookup(config.Topic(), key+".ms"); ok {
-		near = key + ".ms"
-	}
-	if near != "" {
-		return nil, fmt.Errorf("no topic config %q; did you mean %s?", key, near)
-	}
-	return nil, fmt.Errorf("no topic config %q; quire topic config TOPIC lists them", key)
-}
-
 // parseConfigWords reads either keys to show, or KEY=VALUE words and keys to reset. It returns all keys. In changes, nil resets.
 func parseConfigWords(
 	words, resets []string, option func(key string) (*config.Option, error),
@@ -247,7 +225,9 @@ func parseConfigWords(
 	return keys, changes, nil
 }
 
-func parseConfigs(pairs []string) (map[string]string, error) { return parsePairs(pairs, topicOption) }
+func parseConfigs(pairs []string) (map[string]string, error) {
+	return parsePairs(pairs, manage.TopicOption)
+}
 
 // parsePairs reads KEY=VALUE words, and turns values with units into the numbers that a broker takes.
 func parsePairs(pairs []string, option func(key string) (*config.Option, error)) (map[string]string, error) {

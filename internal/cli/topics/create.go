@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/quire-log/quire/internal/admin/declared"
+	"github.com/quire-log/quire/internal/admin/plan"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
@@ -39,6 +42,7 @@ func Create(env command.Env) *cobra.Command {
 	retention := c.Flags().String("retention", "", "keep records for this `DURATION`, such as 7d, or unlimited")
 	compact := c.Flags().Bool("compact", false, "keep the latest record of each key; with --retention, only for that long")
 	ifMissing := c.Flags().Bool("if-not-exists", false, "succeed if the topic exists, and leave it as it is")
+	dryRun := command.DryRunFlag(c)
 	c.RunE = func(_ *cobra.Command, names []string) error {
 		w := client.NewTopic{Partitions: -1, Replication: -1}
 		if c.Flags().Changed("partitions") {
@@ -79,6 +83,9 @@ func Create(env command.Env) *cobra.Command {
 			}
 		}
 		return conn.Run(func(ctx context.Context, a *client.Admin) error {
+			if *dryRun {
+				return previewCreation(ctx, env, a, w, names, *ifMissing)
+			}
 			var failures []error
 			for _, w.Name = range names {
 				failures = append(failures, createOne(ctx, env, a, &w, *ifMissing))
@@ -98,6 +105,26 @@ func flagsMeant(names []string) string {
 		return fmt.Sprintf("--partitions %s --replication-factor %s", names[1], names[2])
 	}
 	return "--partitions " + names[1]
+}
+
+func previewCreation(ctx context.Context, env command.Env, a *client.Admin, w client.NewTopic, names []string, ifMissing bool) error {
+	existing, err := a.TopicNames(ctx)
+	if err != nil {
+		return err
+	}
+	t := declared.Topic{Partitions: int32(max(w.Partitions, 0)), Replicas: int16(max(w.Replication, 0)), Configs: declared.Configs{}}
+	for key, value := range w.Configs {
+		t.Configs[key] = &value
+	}
+	want := declared.NewPartial()
+	for _, name := range names {
+		if !slices.Contains(existing, name) {
+			want.Topics[name] = t
+		} else if !ifMissing {
+			return fmt.Errorf("topic %s already exists", name)
+		}
+	}
+	return connect.Preview(ctx, env, plan.Cluster{Admin: a}, want, false)
 }
 
 func createOne(ctx context.Context, env command.Env, a *client.Admin, w *client.NewTopic, ifMissing bool) error {

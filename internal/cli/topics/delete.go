@@ -9,6 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/quire-log/quire/internal/admin/declared"
+	"github.com/quire-log/quire/internal/admin/plan"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
@@ -50,7 +52,7 @@ func Delete(env command.Env) *cobra.Command {
 				}
 				ids[name] = t.TopicID
 				// The count only informs the question. Compaction and transaction markers make it an upper bound.
-				if !*yes || *dryRun {
+				if !*yes && !*dryRun {
 					if starts, ends, err := a.Offsets(ctx, t); err == nil && len(ends) == len(t.Partitions) {
 						var records int64
 						for p, end := range ends {
@@ -62,7 +64,11 @@ func Delete(env command.Env) *cobra.Command {
 				victims = append(victims, name)
 			}
 			if *dryRun {
-				return command.PrintPlan(env, fmt.Sprintf("Would delete %s from %s.", strings.Join(victims, ", "), a.Address()), false)
+				want := declared.NewPartial()
+				for _, name := range names {
+					want.Topics[name] = declared.Topic{Absent: true}
+				}
+				return connect.Preview(ctx, env, plan.Cluster{Admin: a}, want, false)
 			}
 			question := fmt.Sprintf("Delete %s from %s?", strings.Join(victims, ", "), a.Address())
 			if slices.Contains(names, schemaregistry.Topic) {

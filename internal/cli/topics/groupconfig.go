@@ -11,6 +11,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/admin/declared"
+	"github.com/quire-log/quire/internal/admin/manage"
+	"github.com/quire-log/quire/internal/admin/plan"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
@@ -36,34 +39,32 @@ func GroupConfig(env command.Env, groups connect.NameLister) *cobra.Command {
 			if len(args) == 0 {
 				return connect.CompleteFrom(groups)(c, args, typed)
 			}
-			return completeConfigs(config.Group, groupConfigKeys)(c, args, typed)
+			return completeConfigs(config.Group, manage.GroupConfigKeys)(c, args, typed)
 		},
 	}
 	conn := connect.FlagsWithTimeout(c)
 	resets := c.Flags().StringSlice("reset", nil, "remove the group's own value of `KEY`, so that the default applies")
-	command.Offer(c.Flags(), "reset", groupConfigKeys()...)
+	command.Offer(c.Flags(), "reset", manage.GroupConfigKeys()...)
 	asJSON, dryRun := command.JSONFlag(c), command.DryRunFlag(c)
 	command.YesFlag(c) // no change needs it, but a script may give it to every command for configs
 	c.RunE = func(_ *cobra.Command, words []string) error {
 		group := words[0]
-		keys, changes, err := parseConfigWords(words[1:], *resets, groupOption)
+		keys, changes, err := parseConfigWords(words[1:], *resets, manage.GroupOption)
 		if err != nil {
 			return command.Usagef("%v", err)
 		}
-		if key, _, isPair := strings.Cut(group, "="); group == "" || (isPair && slices.Contains(groupConfigKeys(), key)) {
+		if key, _, isPair := strings.Cut(group, "="); group == "" || (isPair && slices.Contains(manage.GroupConfigKeys(), key)) {
 			return command.Usagef("expected a group before the configs")
-		}
-		change := configChange{keys: keys, resource: "group " + group}
-		for _, key := range slices.Sorted(maps.Keys(changes)) {
-			change.request.Add(kmsg.ConfigResourceTypeGroupConfig, group, key, changes[key])
 		}
 		return conn.Run(func(ctx context.Context, a *client.Admin) error {
 			if len(changes) > 0 && *dryRun {
 				warnOfDeadLetterTopic(ctx, env, a, group, changes)
-				return change.preview(ctx, env, a, *asJSON)
+				want := declared.NewPartial()
+				want.Groups[group] = canonical(declared.GroupKind, changes)
+				return connect.Preview(ctx, env, plan.Cluster{Admin: a}, want, *asJSON)
 			}
-			if err := change.apply(ctx, env, a, true); err != nil {
-				return err
+			if err := alterConfigs(ctx, a, kmsg.ConfigResourceTypeGroupConfig, group, changes); err != nil {
+				return client.Needs(err, "AlterConfigs on group "+group)
 			}
 			settings, err := groupSettings(ctx, a, group, keys, changes)
 			if err != nil {
@@ -122,19 +123,4 @@ func groupSettings(ctx context.Context, a *client.Admin, group string, keys []st
 		}
 	}
 	return settings, nil
-}
-
-func groupConfigKeys() (keys []string) {
-	for _, o := range config.Group() {
-		keys = append(keys, o.Key)
-	}
-	return keys
-}
-
-func groupOption(key string) (*config.Option, error) {
-	if o, ok := config.Lookup(config.Group(), key); ok {
-		return o, nil
-	}
-	hint := cmp.Or(command.DidYouMean(groupConfigKeys(), key), "; quire group config GROUP lists them")
-	return nil, fmt.Errorf("no group config %q%s", key, hint)
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/quire-log/quire/internal/admin/declared"
 	"github.com/quire-log/quire/internal/admin/manage"
 	"github.com/quire-log/quire/internal/base/deadline"
 	"github.com/quire-log/quire/internal/cli/connect"
@@ -46,12 +47,11 @@ func userDelete(env command.Env) *cobra.Command {
 			for _, warning := range deletionWarnings(name, scramLogin(a.Properties), slices.Sorted(maps.Keys(users)), adminCheck(ctx, a)) {
 				fmt.Fprintln(env.Stderr, "Warning:", command.Printable(warning))
 			}
+			if *dryRun {
+				return connect.PreviewUser(ctx, env, a, "User:"+name, declared.User{Absent: true}, false)
+			}
 			effect := fmt.Sprintf("Clients and brokers that log in as %s with %s will be disconnected, and cannot log in again.",
 				name, strings.Join(slices.Sorted(maps.Keys(users[name])), " or "))
-			if *dryRun {
-				fmt.Fprintf(env.Stdout, "%s\nNothing was changed.\n", command.Printable(effect))
-				return nil
-			}
 			if err := command.Confirm(ctx, env, fmt.Sprintf("%s Delete the user from %s?", effect, a.Address()), *yes); err != nil {
 				return err
 			}

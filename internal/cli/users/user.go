@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/admin/declared"
 	"github.com/quire-log/quire/internal/admin/manage"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
@@ -51,7 +52,7 @@ func userList(env command.Env) *cobra.Command {
 	conn, asJSON := connect.FlagsWithTimeout(c), command.JSONFlag(c)
 	c.RunE = func(_ *cobra.Command, _ []string) error {
 		return conn.Run(func(ctx context.Context, a *client.Admin) error {
-			users, err := connect.Users(ctx, a)
+			users, err := manage.DescribeUsers(ctx, a)
 			if err != nil {
 				return err
 			}
@@ -81,6 +82,7 @@ func userCreate(env command.Env) *cobra.Command {
 		Args:    command.Args(1, 1, "a user name"),
 	}
 	conn, setPassword := connect.FlagsWithTimeout(c), passwordFlags(env, c)
+	dryRun := command.DryRunFlag(c)
 	only := c.Flags().String("mechanism", "", "create only the credential for `MECHANISM`")
 	command.Offer(c.Flags(), "mechanism", "SCRAM-SHA-256", "SCRAM-SHA-512")
 	c.RunE = func(_ *cobra.Command, words []string) error {
@@ -90,12 +92,15 @@ func userCreate(env command.Env) *cobra.Command {
 			return command.Usagef("%v", err)
 		}
 		return conn.Run(func(ctx context.Context, a *client.Admin) error {
-			users, err := connect.Users(ctx, a)
+			users, err := manage.DescribeUsers(ctx, a)
 			if err != nil {
 				return err
 			}
 			if users[name] != nil {
 				return fmt.Errorf("user %s exists already; quire user password changes its password", name)
+			}
+			if *dryRun {
+				return previewPassword(ctx, env, a, name)
 			}
 			if err := setPassword(ctx, a, name, wanted); err != nil {
 				return err
@@ -126,9 +131,13 @@ func userPassword(env command.Env) *cobra.Command {
 		ValidArgsFunction: command.ByPosition(connect.CompleteUsers),
 	}
 	conn, setPassword := connect.FlagsWithTimeout(c), passwordFlags(env, c)
+	dryRun := command.DryRunFlag(c)
 	c.RunE = func(_ *cobra.Command, words []string) error {
 		return conn.Run(func(ctx context.Context, a *client.Admin) error {
 			users, err := usersWith(ctx, a, words[0])
+			if err == nil && *dryRun {
+				return previewPassword(ctx, env, a, words[0])
+			}
 			if err == nil {
 				err = setPassword(ctx, a, words[0], users[words[0]])
 			}
@@ -139,6 +148,10 @@ func userPassword(env command.Env) *cobra.Command {
 		})
 	}
 	return c
+}
+
+func previewPassword(ctx context.Context, env command.Env, a *client.Admin, name string) error {
+	return connect.PreviewUser(ctx, env, a, "User:"+name, declared.User{Password: &declared.Password{IsNew: true}}, false)
 }
 
 // passwordFlags defines where a password comes from. The function gets it, and sets a user's credentials.
@@ -171,7 +184,7 @@ func sender(ctx context.Context, a *client.Admin) manage.SendCredentials {
 
 // usersWith returns all users, and fails if name is not among them.
 func usersWith(ctx context.Context, a *client.Admin, name string) (map[string]manage.Credentials, error) {
-	users, err := connect.Users(ctx, a)
+	users, err := manage.DescribeUsers(ctx, a)
 	if err == nil && users[name] == nil {
 		err = fmt.Errorf("no such user %q%s", name, command.DidYouMean(slices.Sorted(maps.Keys(users)), name))
 	}
@@ -198,7 +211,7 @@ func enabledMechanisms(ctx context.Context, a *client.Admin) (enabled []string, 
 
 // SetPassword changes a user's password, or creates the user with credentials for every mechanism.
 func SetPassword(ctx context.Context, a *client.Admin, name, password string) error {
-	users, err := connect.Users(ctx, a)
+	users, err := manage.DescribeUsers(ctx, a)
 	if err != nil {
 		return err
 	}

@@ -245,6 +245,7 @@ func prepare(t *testing.T, dir string) (controller int) {
 	for name, text := range map[string]string{
 		"empty":                                 "",
 		"backup/.keep":                          "",
+		"declared.yaml":                         "{topics: {declared: {}}, schemas: {declared-value: {file: order.avsc}}}",
 		"order.avsc":                            `"string"`,
 		"new/.keep":                             "",
 		"offsets.json":                          `{"version": 1, "partitions": [{"topic": "trimmed", "partition": 0, "offset": -1}]}`,

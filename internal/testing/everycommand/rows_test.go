@@ -42,6 +42,8 @@ var rows = []row{
 	{command: "consume", args: "orders", bound: steps},
 	{command: "consume", args: "orders --group readers --count 12", bound: steps},
 	{command: "copy", args: "orders copied", bound: steps},
+	{command: "export", bound: steps},
+	{command: "apply", args: "$DIR/declared.yaml --yes", bound: steps},
 	{command: "group list"},
 	{command: "group describe", args: "a"},
 	{command: "group reset", args: "b --topic orders --to-earliest --yes"},

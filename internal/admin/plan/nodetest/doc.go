@@ -1,0 +1,2 @@
+// Package nodetest tests plans against nodes.
+package nodetest

@@ -1,0 +1,241 @@
+package nodetest
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/quire-log/quire/internal/admin/plan"
+	"github.com/quire-log/quire/internal/testing/must"
+	"github.com/quire-log/quire/quiretest"
+)
+
+const (
+	day     = 24 * time.Hour
+	nothing = "0 to create, 0 to change, 0 to delete"
+)
+
+func TestAPlanCountsWhatItDeletes(t *testing.T) {
+	t.Parallel()
+	c := start(t, 1)
+	s := c.as("admin")
+	s.apply(t, "topics: {a: {retention: 30d}, b: {}, table: {compact: true}}")
+	c.produce("admin", "a", 20*day, 10*day, 2*day, 0)
+	c.produce("admin", "b", 2*day, 0)
+	c.produce("admin", "table", 20*day, 0)
+	for text, want := range map[string]string{
+		"topics: {a: {retention: 5d}}":                                  "records of a that are older than 5d: up to 2 records",
+		"topics: {a: {retention: 25d}}":                                 "older than 25d. There are none now",
+		"topics: {a: {retention: default}}":                             "older than 7d: up to 2",
+		"topics: {a: {}}":                                               ":1: topic a: it has retention.ms: 30d, which the file omits",
+		"topics: {table: {}}":                                           "it has cleanup.policy: compact, which the file omits",
+		"topics: {a: {absent: true}}":                                   "all records of a: up to 4 records",
+		"topics: {a: {retention: 30d, compact: true}}":                  "whose key has a later record: up to 4",
+		"topics: {table: {compact: true, retention: 7d}}":               "older than 7d: up to 1 record",
+		"topics: {b: {configs: {retention.bytes: 1}}}":                  "beyond 1 in a partition: about 1 record",
+		"cluster: {log.retention.ms: 1d}":                               "records of b that are older than 1d: up to 1 record",
+		"topics: {a: {retention: 60d}}":                                 "not !",
+		"topics: {table: {compact: true, configs: {retention.ms: 1s}}}": "not !",
+		"cluster: {log.retention.ms: 60d}\ntopics: {a: {}}":             "30d -> 60d (default)\n0 to create",
+		"cluster: {log.retention.ms: 1d}\ntopics: {b: {retention: 7d}}": "not !",
+		"topics: {b: {partitions: 4}}":                                  "About 75% of the keys move",
+		"topics: {b: {replicas: 2}}":                                    "quire topic set-replication",
+		"topics: {gone: {absent: true}}":                                nothing,
+		"topics: {x.y: {}, x_y: {}}":                                    "collides",
+		"topics: {wide: {replicas: 3}}":                                 "refused: standard input:1: topic wide: ",
+	} {
+		s.expect(t, text, want)
+	}
+}
+
+func TestAStalePlanIsNotApplied(t *testing.T) {
+	t.Parallel()
+	c := start(t, 1)
+	s := c.as("admin")
+	s.apply(t, "topics: {a: {}, b: {}}")
+	shorter, deletion := s.plan(t, "topics: {a: {retention: 1d}}"), s.plan(t, "topics: {b: {absent: true}}")
+	c.produce("admin", "a", 0)
+	must.Succeed(t, shorter.Recheck(t.Context()), deletion.Recheck(t.Context()))
+
+	s.apply(t, "topics: {a: {absent: true}, b: {absent: true}}")
+	s.apply(t, "topics: {a: {}, b: {}}")
+	if err := deletion.Recheck(t.Context()); !errors.Is(err, plan.ErrStale) {
+		t.Errorf("the plan for a topic that was created again: %v", err)
+	}
+	if err := deletion.Apply(t.Context()); err == nil {
+		t.Error("a topic that was created again was deleted")
+	}
+	shorter = s.plan(t, "topics: {a: {retention: 1d}}")
+	c.produce("admin", "a", 2*day)
+	if err := shorter.Recheck(t.Context()); !errors.Is(err, plan.ErrStale) {
+		t.Errorf("a plan that had nothing to delete: %v", err)
+	}
+}
+
+func TestAPlanNamesTheClientsThatItStops(t *testing.T) {
+	t.Parallel()
+	c := start(t, 1, quiretest.WithUser("shop", "shop"))
+	s := c.as("admin")
+	s.apply(t, "topics: {orders: {}, other: {}}\nusers: {shop: {writes: [orders, other]}}")
+	c.produce("shop", "orders", 0)
+	const app = `The running client "shop-app" of shop at 127.0.0.1 `
+	s.expect(t, "users: {shop: {writes: [other]}}", app+"will lose Write on topic orders")
+	s.expect(t, "users: {'*': {deny: {operations: Write, topic: orders}}}", app+"will lose Write on topic orders")
+	s.expect(t, "users: {shop: {writes: [orders]}}", "- allow Write, Create, Describe on topic other", "not "+app)
+	s.expect(t, "users: {shop: {writes: [ord*]}}", "not "+app)
+	s.expect(t, "users: {shop: {absent: true}}", app+"will not be able to log in")
+	s.expect(t, "topics: {orders: {absent: true}}", app+"uses this topic")
+	s.expect(t, "users: {shpo: {reads: [ordres]}}", "did you mean shop?", "did you mean orders?", "only outside a consumer group")
+}
+
+func TestTheCallerIsNotLockedOut(t *testing.T) {
+	t.Parallel()
+	s := start(t, 1).as("admin")
+	const cluster, topics = "{operations: All, cluster: true}", "{operations: All, topic: '*'}"
+	for _, text := range []string{
+		"users: {admin: {absent: true}}",
+		"users: {admin: {allow: [" + topics + "]}}",
+		"users: {admin: {allow: [" + cluster + "]}}\ntopics: {a: {}}",
+		"users: {admin: {allow: [" + cluster + "], password: {env: other}}}",
+		"users: {admin: {allow: {operations: All, cluster: true, host: 192.0.2.7}}}",
+		"users: {'*': {deny: {operations: Alter, cluster: true}}}",
+		"users: {'*': {deny: {operations: Describe, cluster: true, host: 127.0.0.0/8}}}",
+	} {
+		s.expect(t, text, "refused: ", "you would be locked out")
+	}
+	s.expect(t, "users: {admin: {allow: ["+cluster+"], password: {env: admin}}}", "1 to change")
+	s.expect(t, "users: {admin: {}, '*': {allow: ["+cluster+"]}}", "1 to change")
+}
+
+func TestTheCallersRightsAreCheckedFirst(t *testing.T) {
+	t.Parallel()
+	c := start(t, 1, quiretest.WithUser("team", "team"))
+	admin, team := c.as("admin"), c.as("team")
+	admin.apply(t, `
+topics: {seen: {}, hidden: {}}
+users: {team: {allow: [{operations: All, topic: team.*}, {operations: [Describe, DescribeConfigs], topic: seen*}]}}`)
+	team.apply(t, `{topics: {team.a: {retention: 1d}}, schemas: {team.a-value: {text: '"int"', compatibility: NONE}}}`)
+	for text, want := range map[string]string{
+		"topics: {hidden: {}}":                   "Describe on topic hidden",
+		"topics: {seen2: {}}":                    "Create on topic seen2",
+		"topics: {seen: {partitions: 2}}":        "Alter on topic seen",
+		"topics: {seen: {retention: 60d}}":       "AlterConfigs on topic seen",
+		"topics: {seen: {absent: true}}":         "Delete on topic seen",
+		`schemas: {seen-value: {text: '"int"'}}`: "Write on topic seen",
+		"compatibility: NONE":                    "Write on topic _schemas",
+		"users: {a: {reads: a}}":                 "Describe on the cluster",
+		"quotas: {user: a, produce: 1MiB}":       "DescribeConfigs on the cluster",
+		"groups: {g: {}}":                        "DescribeConfigs on group g",
+	} {
+		team.expect(t, text, "refused: ", want)
+	}
+	admin.apply(t, "users: {team: {allow: {operations: [Describe, AlterConfigs], cluster: true}}}")
+	team.expect(t, "users: {a: {reads: a}}", "refused: ", "Alter on the cluster")
+	team.expect(t, "cluster: {log.retention.ms: 1d}", "topics that you may not describe")
+}
+
+func TestPasswords(t *testing.T) {
+	t.Parallel()
+	c := start(t, 1)
+	s := c.as("admin")
+	if p := s.plan(t, "users: {shop: {password: {env: UNSET}}}\ntopics: {a: {}}"); p.Apply(t.Context()) == nil || p.Ready() == nil {
+		t.Error("a user was created without a password")
+	}
+	s.expect(t, "topics: {a: {}}", "1 to create")
+	s.apply(t, "users: {shop: {password: {env: first}}}")
+	s.expect(t, "users: {shop: {password: {env: first}}}", nothing, "not Note")
+	s.expect(t, "users: {shop: {password: {env: UNSET}}}", nothing, "keep their passwords")
+	s.expect(t, "users: {shop: {password: {env: second}}}", "password: [hidden] -> another", "not second")
+	s.apply(t, "users: {shop: {password: {env: second}}}")
+	_, withOld := c.logIn("shop", "first")
+	if _, withNew := c.logIn("shop", "second"); withOld == nil || withNew != nil {
+		t.Errorf("with the old password: %v; with the new one: %v", withOld, withNew)
+	}
+}
+
+func record(fields string) string {
+	return fmt.Sprintf(`text: '{"type": "record", "name": "Order", "fields": [%s]}'`, fields)
+}
+
+func TestTheRegistrysVerdictComesFirst(t *testing.T) {
+	t.Parallel()
+	s := start(t, 1).as("admin")
+	const note, money = `{"name": "note", "type": "string"}`, `money: {text: '{"type": "fixed", "name": "Money", "size": 8}'}`
+	const price = `{"name": "price", "type": ["null", "Money"], "default": null}`
+	s.apply(t, "schemas: {o: {"+record("")+"}}")
+	s.expect(t, "schemas: {o: {"+record(note)+"}}", "refused: standard input:1: subject o: ", "Order.note")
+	s.expect(t, "schemas: {o: {compatibility: FULL, "+record(note)+"}}", "refused: ", "(FULL)", "Order.note")
+	s.expect(t, "schemas: {o: {compatibility: FORWARD, "+record(note)+"}}", "passes the level FORWARD")
+	s.expect(t, "schemas: {o: {references: {Money: money}, "+record(price+", "+note)+"}, "+money+"}", "refused: ", "Order.note")
+	s.expect(t, "schemas: {o: {references: {Money: mony}, "+record(price)+"}, "+money+"}", "refused: ", "did you mean money?")
+	s.expect(t, "schemas: {new: {"+record(price)+"}}", "refused: ", "Money")
+	unregistered := record(`{"name": "a", "type": "int", "default": 1}`)
+	s.expect(t, "schemas: {o: {earlier: {"+unregistered+"}, "+record("")+"}}", "would now become the latest")
+
+	s.apply(t, "schemas: {o: {references: {Money: money}, "+record(price)+"}, "+money+"}")
+	s.expect(t, "schemas: {o: {"+record("")+"}}", nothing, "version 2 is its latest")
+	s.expect(t, "schemas: {money: {absent: true}}", "refused: ", "version 2 of o refers to it")
+	s.apply(t, "schemas: {money: {absent: true}, o: {absent: true}}")
+}
+
+func TestAnExportGivesTheSameExport(t *testing.T) {
+	t.Parallel()
+	first, second := start(t, 3).as("admin"), start(t, 3).as("admin")
+	first.apply(t, `
+cluster: {log.retention.ms: 1d, min.insync.replicas: 2}
+topics:
+  orders: {partitions: 3, replicas: 2, retention: 30d, compact: true, configs: {segment.bytes: 100MiB, min.cleanable.dirty.ratio: 0.25}}
+  exact: {configs: {retention.exact: true}}
+compatibility: FULL
+schemas:
+  money: {earlier: [{text: 'syntax = "proto3"; message Money {}'}], text: 'syntax = "proto3"; message Money { int64 cents = 1; }'}
+  old: {references: {m.proto: "money:1"}, text: 'syntax = "proto3"; import "m.proto"; message Old { Money m = 1; }'}
+  new: {references: {m.proto: money}, text: 'syntax = "proto3"; import "m.proto"; message New { Money m = 1; }'}
+  json: {compatibility: NONE, text: '{"type": "object", "properties": {"b": {}, "a": {"maximum": 1.50}}}'}
+  avro: {`+record(`{"name": "id", "type": "long", "doc": "<é>"}`)+`}
+users:
+  a-b: {password: {env: x}, mechanism: SCRAM-SHA-512, writes: orders, deny: {operations: Read, topic: "a*b", pattern: literal}}
+  a.b: {password: {env: y}}
+  Group:ops: {reads: "*", groups: ops-*}
+quotas: [{all-users: true, produce: 1000001}, {ip: 192.0.2.7, connections: 5}]
+groups: {g: {share.delivery.backoff.ms: 10s}}`)
+	exported := first.export(t)
+	if !strings.Contains(exported, "QUIRE_PASSWORD_A_B_2") || !strings.Contains(exported, "earlier:") {
+		t.Errorf("the export is\n%s", exported)
+	}
+	text := strings.ReplaceAll(exported, "QUIRE_PASSWORD_ADMIN", "admin")
+	first.expect(t, strings.ReplaceAll(exported, "QUIRE_PASSWORD", "UNSET"), nothing)
+	second.expect(t, text, "not deletes")
+	second.apply(t, text)
+	if again := second.export(t); again != exported {
+		t.Errorf("first:\n%s\nsecond:\n%s", exported, again)
+	}
+}
+
+// manyTeams declares a topic and five ACLs for each.
+func manyTeams(count int, retention string) string {
+	var topics, users strings.Builder
+	for i := range count {
+		fmt.Fprintf(&topics, "  t%d: {partitions: 1, retention: %d%s}\n", i, i+1, retention)
+		fmt.Fprintf(&users, "  u%d: {writes: t%[1]d, reads: t%[1]d, groups: g%[1]d%s}\n", i, retention)
+	}
+	return "topics:\n" + topics.String() + "users:\n" + users.String()
+}
+
+func TestRequestsDoNotGrowWithTopics(t *testing.T) {
+	t.Parallel()
+	s := start(t, 1).as("admin")
+	s.apply(t, manyTeams(100, "d"))
+	requests := func(teams int) int64 {
+		before := s.requests.Load()
+		if p := s.plan(t, manyTeams(teams, "h")); len(p.Changes) != 2*teams {
+			t.Errorf("%d teams: %s", teams, p.Summary())
+		}
+		return s.requests.Load() - before
+	}
+	if few, many := requests(2), requests(100); many > few+1 { // one more if a new leader cannot tell an offset yet
+		t.Errorf("%d requests for 2 topics, and %d for 100", few, many)
+	}
+}

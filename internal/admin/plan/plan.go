@@ -1,0 +1,243 @@
+package plan
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/quire-log/quire/internal/admin/declared"
+	"github.com/quire-log/quire/internal/base/deadline"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/serde"
+)
+
+// A Cluster is how a plan reaches one. The caller closes both parts.
+type Cluster struct {
+	// Admin may be nil if only subjects of a registry with a URL are declared.
+	*client.Admin
+	// Registry is only called if schemas are declared or exported. It returns nil if the cluster has no schema registry.
+	Registry func(context.Context) (*serde.Registry, error)
+}
+
+// A Plan is the difference between a cluster and what is declared.
+type Plan struct {
+	// ID is the same for two plans that make the same changes to the same cluster, and delete about as many records.
+	ID      string    `json:"id"`
+	Changes []*Change `json:"changes"`
+	// Notes are about what stays as it is, or could not be checked.
+	Notes []string `json:"notes"`
+
+	cluster Cluster
+	want    *declared.Set
+	work    work
+	// unready has what only Apply needs, such as the password of a new user.
+	unready []error
+}
+
+// An Action is what happens to a thing.
+type Action string
+
+// The actions.
+const (
+	Create Action = "create"
+	Update Action = "update"
+	Delete Action = "delete"
+)
+
+// A Change is all that happens to one thing.
+type Change struct {
+	Action       Action        `json:"action"`
+	Kind         declared.Kind `json:"kind"`
+	Name         string        `json:"name"`
+	Values       []Value       `json:"values,omitempty"`
+	Rights       []Right       `json:"rights,omitempty"`
+	Deletions    []Deletion    `json:"deletions,omitempty"`
+	Consequences []string      `json:"consequences,omitempty"`
+
+	// identity tells the thing, or the new content, from another that looks the same in a plan.
+	identity string
+}
+
+// A Value has nil for a side on which it is not set. Default is what applies there, if that is known.
+type Value struct {
+	Key     string  `json:"key"`
+	Old     *string `json:"old"`
+	New     *string `json:"new"`
+	Default string  `json:"default,omitempty"`
+}
+
+// A Right is some ACLs that are created or deleted.
+type Right struct {
+	Action     Action   `json:"action"`
+	Permission string   `json:"permission"`
+	Operations []string `json:"operations"`
+	Type       string   `json:"type"`
+	Name       string   `json:"name"`
+	Pattern    string   `json:"pattern"`
+	Host       string   `json:"host"`
+
+	text string
+}
+
+// A Deletion names records of a topic that go because of a change, at once or later.
+type Deletion struct {
+	// Topic is "" for the topics that the caller may not describe.
+	Topic string `json:"topic"`
+	// Which completes "the records", as in "that are older than 1d". It is "" for all.
+	Which string `json:"which"`
+	// Records is how many there are now at most, or nil if a broker did not tell.
+	Records *int64 `json:"records"`
+	// Estimated means that Records follows from sizes, so that there may be more.
+	Estimated bool `json:"estimated,omitempty"`
+}
+
+// DeletesRecords reports whether any change has a Deletion.
+func (p *Plan) DeletesRecords() bool {
+	return slices.ContainsFunc(p.Changes, func(c *Change) bool { return len(c.Deletions) > 0 })
+}
+
+// A planner makes one plan.
+type planner struct {
+	*Plan
+	*reader
+	problems []error
+	// needs has the rights without which the next plan could not be made.
+	needs []need
+	// aclsBefore is by principal. It is nil if no user is declared, or the cluster has no authorizer.
+	aclsBefore map[string][]client.ACL
+	// withdraws means that the changes of ACLs can take a right from somebody.
+	withdraws bool
+	// changed has each change of the plan.
+	changed map[declared.Ref]*Change
+	// onlyCompares leaves out the checks and the consequences.
+	onlyCompares bool
+}
+
+// Make compares a cluster with what is declared. Its error lists all that the cluster would refuse. keeps I1
+func Make(ctx context.Context, c Cluster, want *declared.Set) (*Plan, error) {
+	return newPlanner(c, want).make(ctx)
+}
+
+func newPlanner(c Cluster, want *declared.Set) *planner {
+	plan := &Plan{Changes: []*Change{}, Notes: []string{}, cluster: c, want: want}
+	return &planner{Plan: plan, reader: newReader(c), changed: map[declared.Ref]*Change{}}
+}
+
+func (p *planner) make(ctx context.Context) (*Plan, error) {
+	comparisons := []func(context.Context) error{
+		p.compareSettings, p.compareTopics, p.compareSchemas, p.compareUsers, p.compareQuotas, p.compareGroups,
+	}
+	if !p.onlyCompares {
+		comparisons = append(comparisons, p.validate, p.checkAccess, p.identify)
+	}
+	for _, compare := range comparisons {
+		if err := compare(ctx); err != nil {
+			return nil, declared.Join(append(p.problems, err))
+		}
+		if !p.onlyCompares { // or the wait for a broker would never end
+			deadline.Renew(ctx)
+		}
+	}
+	if len(p.problems) > 0 {
+		return nil, declared.Join(p.problems)
+	}
+	return p.Plan, nil
+}
+
+func (p *planner) problem(of declared.Ref, err error) {
+	p.problems = append(p.problems, p.want.Problem(of, err))
+}
+
+func (p *planner) problemf(of declared.Ref, format string, args ...any) {
+	p.problem(of, fmt.Errorf(format, args...))
+}
+
+func (p *planner) notef(format string, args ...any) {
+	p.Notes = append(p.Notes, fmt.Sprintf(format, args...))
+}
+
+// change returns the change of a thing, and adds it to the plan if it is the first.
+func (p *planner) change(action Action, of declared.Ref) *Change {
+	if p.changed[of] == nil {
+		p.changed[of] = &Change{Action: action, Kind: of.Kind, Name: of.Name}
+		p.Changes = append(p.Changes, p.changed[of])
+	}
+	return p.changed[of]
+}
+
+func (c *Change) ref() declared.Ref { return declared.Ref{Kind: c.Kind, Name: c.Name} }
+
+func (c *Change) causef(format string, args ...any) {
+	c.Consequences = append(c.Consequences, fmt.Sprintf(format, args...))
+}
+
+// identify hashes only the number of digits of a count, because records age while a person reads the plan.
+func (p *planner) identify(ctx context.Context) error {
+	var text []byte
+	if p.admin != nil {
+		cluster, err := p.describeCluster(ctx)
+		if err != nil {
+			return err
+		}
+		text = []byte(cluster.ClusterID)
+	}
+	for _, c := range p.Changes {
+		text = fmt.Appendf(text, "%q %q %q %q", c.Action, c.ref(), c.identity, c.lines())
+		for _, d := range c.Deletions {
+			digits := 0
+			if d.Records != nil && *d.Records > 0 {
+				digits = len(strconv.FormatInt(*d.Records, 10))
+			}
+			text = fmt.Appendf(text, "%q %q %d", d.Topic, d.Which, digits)
+		}
+	}
+	sum := sha256.Sum256(text)
+	p.ID = hex.EncodeToString(sum[:6])
+	return nil
+}
+
+// ErrStale means that a plan no longer says what would happen.
+var ErrStale = errors.New("the cluster has changed since the plan was made; nothing was changed, so run the command again for a new plan")
+
+// Recheck returns ErrStale unless a new plan is the same. It follows each wait between Make and Apply.
+func (p *Plan) Recheck(ctx context.Context) error {
+	again, err := Make(ctx, p.cluster, p.want)
+	if err == nil && again.ID != p.ID {
+		return ErrStale
+	}
+	return err
+}
+
+// Ready returns what Apply lacks. A plan that is only shown can do without it.
+func (p *Plan) Ready() error { return declared.Join(p.unready) }
+
+// Apply makes the changes, including those that delete records, and waits until a broker shows them all. keeps I5
+func (p *Plan) Apply(ctx context.Context) error {
+	if err := p.Ready(); err != nil || len(p.Changes) == 0 {
+		return err
+	}
+	for _, step := range p.work.steps() {
+		if err := step(ctx, sender{Admin: p.cluster.Admin, want: p.want}); err != nil {
+			return fmt.Errorf("%w\nOnly a part of the plan may be applied. The same command completes it", err)
+		}
+	}
+	err := client.Retry{}.Do(ctx, func() error {
+		rest := newPlanner(p.cluster, p.want)
+		rest.onlyCompares = true
+		if _, err := rest.make(ctx); err != nil {
+			return client.Transient(err)
+		}
+		if len(rest.Changes) > 0 {
+			return client.Transientf("%v still differs", rest.Changes[0].ref())
+		}
+		return nil
+	})
+	if err != nil {
+		return fmt.Errorf("the cluster has accepted all changes, but does not show them: %w", err)
+	}
+	return nil
+}
