@@ -30,7 +30,7 @@ func WithTLS() Option {
 
 // An ACL allows or denies operations on each resource that it names.
 type ACL struct {
-	// User is a name of [WithUser], or "*" for all. Without users, every client is ANONYMOUS.
+	// User is a name of [WithUser] or [WithApply], or "*" for all. Without users, every client is ANONYMOUS.
 	User string
 	// Operations are Kafka's, such as "read", "write" and "all". "producer" and "consumer" stand for what such a client needs.
 	Operations []string

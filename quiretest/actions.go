@@ -32,7 +32,7 @@ func (c *Cluster) CreateTopic(name string, partitions int32, configs ...string) 
 
 // DeleteData deletes the records of the topics of [WithTopic], restores their configs, and aborts their open transactions. Their
 // offsets go on counting, so a consumer that still runs misses no later record. It deletes the other topics,
-// and the groups without members.
+// and the groups without members. It does the same for the topics of [WithApply], and applies those files again.
 //
 // Schemas stay, because serializers cache their ids. To start again from id 1, delete the topic _schemas and make new serializers.
 func (c *Cluster) DeleteData() {

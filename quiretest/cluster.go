@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -36,6 +37,9 @@ type Cluster struct {
 func StartCluster(t testing.TB, n int, opts ...Option) *Cluster {
 	t.Helper()
 	o := options(t, map[string]string{}, opts)
+	if err := o.TestHooks.ReadFiles(os.Stdin); err != nil {
+		t.Fatal(err)
+	}
 	local := localcluster.Options{
 		Nodes:      n,
 		Hooks:      o.TestHooks,

@@ -2,7 +2,8 @@
 //
 // [Start] and [StartCluster] run the production broker with its files in memory. [WithTopic] creates topics,
 // [OnNetwork] lets it run on the fake clock of [testing/synctest], and [WithFaults] delays or fails requests.
-// A [Cluster], which may have one node, also takes users, TLS and ACLs, moves leaders, rebalances groups and reads topics.
+// A [Cluster], which may have one node, also takes users, TLS, ACLs and the files of [WithApply],
+// moves leaders, rebalances groups and reads topics.
 // Every node serves a schema registry with Confluent's API: see [quire.Node.SchemaRegistryURL] and [Cluster.SchemaRegistryURLs].
 // The file example_test.go has a runnable example of each.
 package quiretest
@@ -50,6 +51,14 @@ func WithTopic(name string, partitions int32, configs ...string) Option {
 			o.TestHooks.Topics = append(o.TestHooks.Topics, topic)
 		}
 	}
+}
+
+// WithApply gives the cluster the topics, schemas, users, rights, quotas and configs that files of quire apply declare. A path may be
+// a directory. The files of production fit: replicas are capped at the number of nodes, and a user without a password gets one.
+// If there are users, [Cluster.ClientOptions] logs in as one of them, or as the super user "quire-admin". [WithTopic], [WithUser] and
+// [With] replace a file's topic, password and setting, and [WithACLs] adds to its rights. It is for [StartCluster].
+func WithApply(paths ...string) Option {
+	return func(o *quire.Options) { o.TestHooks.Files = append(o.TestHooks.Files, paths...) }
 }
 
 func topicOf(name string, partitions int32, configs []string) kmsg.CreateTopicsRequestTopic {
@@ -119,8 +128,8 @@ func Start(t testing.TB, opts ...Option) *quire.Node {
 		"schema.registry.listener": "127.0.0.1:0",
 		config.FlushMessagesKey:    config.FlushNever,
 	}, opts)
-	if !o.TestHooks.Access.IsZero() {
-		t.Fatal("users, TLS, ACLs and a container host need StartCluster(t, 1, ...), whose result has the client's options")
+	if !o.TestHooks.Access.IsZero() || len(o.TestHooks.Files) > 0 {
+		t.Fatal("files, users, TLS, ACLs and a container host need StartCluster(t, 1, ...), whose result has the client's options")
 	}
 	n, err := quire.Start(testhook.Watch(t), o)
 	if err != nil {

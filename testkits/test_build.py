@@ -72,6 +72,7 @@ def blocks_of_the_manual(language: str) -> list[str]:
     [
         ("python", 0, "python/example/test_orders.py"),
         ("python", 2, "python/example/test_orders.py"),
+        ("python", 3, "python/example/test_orders.py"),
         ("js", 0, "node/example/orders.test.mjs"),
         ("java", 0, "java/example/src/test/java/example/OrdersTest.java"),
         ("go", 1, "../quiretest/example_test.go"),

@@ -83,7 +83,8 @@ func (w *network) shutDown(server *wire.Server) {
 func (w *network) advertised(c *wire.Conn) (host string, port int32, ok bool) {
 	l := w.listenerNamed(c.Listener())
 	if l == nil {
-		return "", 0, false
+		host, port = splitAddr(c.LocalAddr())
+		return host, port, c.Listener() == ownListenerName
 	}
 	if l.advertisedHost != "" {
 		w.loopback.check(w.log, l, c.RemoteIP(), c.LocalAddr())

@@ -28,6 +28,7 @@ type services struct {
 
 	server *wire.Server
 	served []wire.API // Kafka's APIs, as the broker listeners serve them
+	own    ownListener
 
 	admin    *admin.Server
 	registry *schemaregistry.Registry

@@ -33,6 +33,8 @@ export interface Options {
   port?: number;
   /** Topics to create, each with its number of partitions. */
   topics?: Record<string, number | Topic>;
+  /** Files or directories of `quire apply`. The cluster starts with their topics, schemas, users and rights. */
+  apply?: string | URL | (string | URL)[];
   /** Broker settings, such as `{ 'num.partitions': 3 }`. */
   settings?: Settings;
   /** Names with passwords. Clients must then log in, with PLAIN or SCRAM. */

@@ -54,7 +54,7 @@ func (f *accessFlags) parse() (a localcluster.Access, _ error) {
 			a.ACLs = append(a.ACLs, acl)
 		}
 	}
-	return a, a.Check()
+	return a, nil
 }
 
 var propertyEscapes = strings.NewReplacer(`\`, `\\`, "\n", `\n`)

@@ -5,8 +5,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
+	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/node/localcluster"
 )
 
@@ -62,7 +64,9 @@ func (r *run) announce(a addresses) error {
 	if a.ContainerBootstrapServers != "" {
 		fmt.Fprintf(&text, "Containers reach it at %s.\n", a.ContainerBootstrapServers)
 	}
-	if r.access.TLS || len(r.access.Users) > 0 {
+	if users := r.hooks.Access.Users; len(r.hooks.Files) > 0 && len(users) > 0 {
+		text.WriteString(describeLogins(users, a.Clients))
+	} else if r.hooks.Access.TLS || len(users) > 0 {
 		fmt.Fprintf(&text, "Save these settings in a file, for a client or for --command-config:\n\n%s\n", clientProperties(a.Clients[0]))
 	} else {
 		fmt.Fprintf(&text, `Try, in another terminal:
@@ -89,4 +93,21 @@ func (r *run) announce(a addresses) error {
 	fmt.Fprintf(&text, "The web console is at %s\n", cmp.Or(a.Console, "no address: console.listener is empty"))
 	_, err := fmt.Fprint(r.env.Stdout, text.String())
 	return err
+}
+
+// describeLogins is for a cluster with files, whose users a person has not typed.
+func describeLogins(users []localcluster.User, clients []localcluster.Client) string {
+	var text strings.Builder
+	text.WriteString("These users can log in:\n\n")
+	for _, u := range users {
+		password := u.Password
+		if u.Source != "" {
+			password = "in " + u.Source
+		}
+		fmt.Fprintf(&text, "  %s\n", command.Printable(u.Name+", with the password "+password))
+	}
+	admin := slices.IndexFunc(clients, func(c localcluster.Client) bool { return c.User == localcluster.AdminUser })
+	fmt.Fprintf(&text, "\n%s may do everything. Save its settings in a file, for a client or for --command-config:\n\n%s\n",
+		localcluster.AdminUser, clientProperties(clients[admin]))
+	return text.String()
 }

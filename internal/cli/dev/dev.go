@@ -26,6 +26,7 @@ ports, and ends when the process that started it ends.`
 
 const example = `  quire dev
   quire dev --demo --brokers 3
+  quire dev --apply kafka.yaml
   quire dev --tls --user app=secret --acls '[{"user":"app","operations":["all"],"topic":"*","group":"*"}]'
   quire dev --json --in-memory --topic orders:3 --topic prices:1:cleanup.policy=compact`
 
@@ -35,7 +36,7 @@ const brokersMax = 9
 // Command is `quire dev`.
 func Command(env command.Env) *cobra.Command {
 	c := &cobra.Command{
-		Use:     "dev [--port N] [--brokers N] [--topic SPEC]... [--override KEY=VALUE]... [--in-memory] [--json] [--demo]",
+		Use:     "dev [--port N] [--brokers N] [--topic SPEC]... [--apply FILE]... [--override KEY=VALUE]... [--in-memory] [--json] [--demo]",
 		Short:   "run a temporary node or cluster, and inject faults",
 		Long:    about,
 		Example: example,
@@ -46,6 +47,8 @@ func Command(env command.Env) *cobra.Command {
 		"port `N` on 127.0.0.1; further brokers take the next ports; 0 picks free ones (default 9092 if it is free)")
 	c.Flags().IntVar(&r.brokers, "brokers", 1, "number of brokers, all in this process")
 	topics := c.Flags().StringArray("topic", nil, "create a topic; `SPEC` is NAME[:PARTITIONS[:KEY=VALUE]...]; may be repeated")
+	c.Flags().StringArrayVar(&r.hooks.Files, "apply", nil,
+		"start with what a `FILE` or directory of quire apply declares, fitted to this cluster; may be repeated")
 	overrides := c.Flags().StringArray("override", nil, "set a broker setting as `KEY=VALUE`; may be repeated")
 	c.Flags().BoolVar(&r.inMemory, "in-memory", false, "keep the data in memory instead of a temporary directory; on Windows it always is")
 	c.Flags().BoolVar(&r.forProgram, "json", false, "print the addresses as one line of JSON, and end with the parent process")
@@ -63,17 +66,23 @@ func Command(env command.Env) *cobra.Command {
 			return command.Usagef("port %d is too high for %d brokers", *port, r.brokers)
 		}
 		var err error
-		if r.topics, err = parseTopics(*topics); err != nil {
+		if r.hooks.Topics, err = parseTopics(*topics); err != nil {
 			return command.Usagef("%v", err)
 		}
 		if r.overrides, err = parseOverrides(*overrides); err != nil {
 			return command.Usagef("%v", err)
 		}
-		if r.access, err = access.parse(); err != nil {
+		if r.hooks.Access, err = access.parse(); err != nil {
 			return command.Usagef("%v", err)
 		}
-		if r.demo && (r.access.TLS || len(r.access.Users) > 0 || r.access.ACLs != nil) {
-			return command.Usagef("the clients of --demo do not log in, so it cannot be combined with --user, --tls or --acls")
+		if err := r.hooks.ReadFiles(env.Stdin); err != nil {
+			return err
+		}
+		if err := r.hooks.Access.Check(); err != nil { // an ACL may name a user of the files
+			return command.Usagef("%v", err)
+		}
+		if a := r.hooks.Access; r.demo && (a.TLS || len(a.Users) > 0 || a.ACLs != nil) {
+			return command.Usagef("the clients of --demo do not log in, so it cannot be combined with --user, --tls, --acls or a file's users")
 		}
 		if !c.Flags().Changed("port") && !r.forProgram {
 			*port = int(preferredPort(defaultPort, r.brokers))

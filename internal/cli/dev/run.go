@@ -30,8 +30,7 @@ type run struct {
 	env                        command.Env
 	brokers, port              int
 	registryPort               int
-	topics                     []kmsg.CreateTopicsRequestTopic
-	access                     localcluster.Access
+	hooks                      localcluster.Hooks
 	overrides                  map[string]string
 	inMemory, forProgram, demo bool
 	log                        *slog.Logger
@@ -75,9 +74,9 @@ func (r *run) serve() (err error) {
 	running, stopWatching := untilEnd(signals, parentRuns)
 	defer stopWatching()
 	var injected faults.Set
-	o := localcluster.Options{Nodes: r.brokers, Port: r.port, Log: r.log, Properties: r.properties}
+	o := localcluster.Options{Nodes: r.brokers, Port: r.port, Log: r.log, Properties: r.properties, Hooks: r.hooks}
 	o.SchemaRegistry, o.SchemaRegistryPort = true, r.registryPort
-	o.Hooks.Topics, o.Hooks.Access = withoutUnits(r.topics), r.access
+	o.Hooks.Topics = withoutUnits(o.Hooks.Topics)
 	o.Hooks.Interceptors = append(o.Hooks.Interceptors, faults.AwaitCoordinator)
 	o.Hooks.InjectFrom(&injected)
 	injected.LogTo(r.log)

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"runtime"
 	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/quire-log/quire/internal/admin/manage"
 	"github.com/quire-log/quire/internal/base/lazy"
@@ -28,7 +30,11 @@ type Access struct {
 }
 
 // A User is a SASL user.
-type User struct{ Name, Password string }
+type User struct {
+	Name, Password string
+	// Source names the variable or the file that the password came from, if any. A person is not shown such a password.
+	Source string
+}
 
 // An ACL allows or denies operations to a user. quiretest.ACL, which converts to it, documents the fields.
 type ACL struct {
@@ -97,7 +103,7 @@ func (a ACL) getsGroupFrom(other ACL) bool {
 }
 
 // creations returns one of Kafka's ACLs for each resource and operation.
-func (a ACL) creations() (all []kmsg.CreateACLsRequestCreation, _ error) {
+func (a ACL) creations() (all []client.ACL, _ error) {
 	var grant manage.Grant
 	for _, word := range a.Operations {
 		switch strings.ToLower(word) {
@@ -109,15 +115,15 @@ func (a ACL) creations() (all []kmsg.CreateACLsRequestCreation, _ error) {
 			grant.Operations = append(grant.Operations, word)
 		}
 	}
-	base := kmsg.CreateACLsRequestCreation{
-		Principal: manage.PrincipalOf(a.User), Host: "*",
-		PermissionType: kmsg.ACLPermissionTypeAllow, ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
+	base := client.ACL{
+		ACLPattern: client.ACLPattern{Pattern: kmsg.ACLResourcePatternTypeLiteral},
+		ACLEntry:   client.ACLEntry{Principal: manage.PrincipalOf(a.User), Host: "*", Permission: kmsg.ACLPermissionTypeAllow},
 	}
 	if a.Deny {
-		base.PermissionType = kmsg.ACLPermissionTypeDeny
+		base.Permission = kmsg.ACLPermissionTypeDeny
 	}
 	if a.Prefix {
-		base.ResourcePatternType = kmsg.ACLResourcePatternTypePrefixed
+		base.Pattern = kmsg.ACLResourcePatternTypePrefixed
 	}
 	if manage.MatchesNothing(kmsg.ACLResourceTypeTopic, a.Topic, a.Prefix) {
 		return nil, fmt.Errorf("no topic can have the name %q: give one name, * for all, or the start of names with prefix", a.Topic)
@@ -132,7 +138,7 @@ func (a ACL) creations() (all []kmsg.CreateACLsRequestCreation, _ error) {
 		}
 		for _, operation := range operations {
 			creation := base
-			creation.ResourceType, creation.ResourceName, creation.Operation = typ, name, operation
+			creation.Type, creation.Name, creation.Operation = typ, name, operation
 			all = append(all, creation)
 		}
 	}
@@ -175,13 +181,17 @@ func storeUsers(ctx context.Context, via kmsg.Requestor, users []User) error {
 		return nil
 	}
 	for _, mechanism := range []string{auth.ScramSHA256.Name, auth.ScramSHA512.Name} {
-		var req kmsg.AlterUserSCRAMCredentialsRequest
-		for _, u := range users {
-			upsertion, err := manage.Upsertion(u.Name, mechanism, u.Password, auth.IterationsMin)
-			if err != nil {
+		req := kmsg.AlterUserSCRAMCredentialsRequest{Upsertions: make([]kmsg.AlterUserSCRAMCredentialsRequestUpsertion, len(users))}
+		var salting errgroup.Group // it takes milliseconds for each user
+		salting.SetLimit(runtime.GOMAXPROCS(0))
+		for i, u := range users {
+			salting.Go(func() (err error) {
+				req.Upsertions[i], err = manage.Upsertion(u.Name, mechanism, u.Password, auth.IterationsMin)
 				return err
-			}
-			req.Upsertions = append(req.Upsertions, upsertion)
+			})
+		}
+		if err := salting.Wait(); err != nil {
+			return err
 		}
 		resp, err := req.RequestWith(ctx, via)
 		if err != nil {
@@ -197,25 +207,23 @@ func storeUsers(ctx context.Context, via kmsg.Requestor, users []User) error {
 }
 
 func storeACLs(ctx context.Context, via kmsg.Requestor, acls []ACL) error {
-	if len(acls) == 0 {
-		return nil
+	all, err := aclsOf(acls)
+	if err != nil || len(all) == 0 {
+		return err
 	}
-	var req kmsg.CreateACLsRequest
+	if err := client.Once(via).CreateACLs(ctx, all); err != nil {
+		return fmt.Errorf("creating an ACL: %w", err)
+	}
+	return nil
+}
+
+func aclsOf(acls []ACL) (all []client.ACL, _ error) {
 	for _, acl := range acls {
 		creations, err := acl.creations()
 		if err != nil {
-			return err
+			return nil, err
 		}
-		req.Creations = append(req.Creations, creations...)
+		all = append(all, creations...)
 	}
-	resp, err := req.RequestWith(ctx, via)
-	if err != nil {
-		return err
-	}
-	for _, r := range resp.Results {
-		if err := client.BrokerError(r.ErrorCode, r.ErrorMessage); err != nil {
-			return fmt.Errorf("creating an ACL: %w", err)
-		}
-	}
-	return nil
+	return all, nil
 }

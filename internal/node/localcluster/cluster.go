@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/quire-log/quire/internal/admin/declared"
 	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/node"
@@ -41,6 +42,9 @@ type Hooks struct {
 	Access Access
 	// Faults are the sets that Reset clears. InjectFrom adds one.
 	Faults []*faults.Set
+	// Files are the paths of files or directories for quire apply. They take effect through ReadFiles.
+	Files    []string
+	declared *declared.Set // nil without Files
 }
 
 // InjectFrom applies a set of faults to the requests of clients.
@@ -72,7 +76,7 @@ type member struct {
 	running            atomic.Pointer[node.Node]
 }
 
-// Start formats the directories that are new, starts all nodes, and creates the topics, users and ACLs.
+// Start formats the directories that are new, starts all nodes, applies the files, and creates the topics, users and ACLs.
 func Start(ctx context.Context, o Options) (*Cluster, error) {
 	if o.Nodes < 1 {
 		return nil, fmt.Errorf("a cluster needs at least one node, not %d", o.Nodes)
@@ -81,6 +85,9 @@ func Start(ctx context.Context, o Options) (*Cluster, error) {
 	err := c.prepare(o)
 	if err == nil {
 		err = c.start(ctx, c.IDs())
+	}
+	if err == nil {
+		err = c.applyFiles(ctx)
 	}
 	if err == nil {
 		err = c.Node(1).EnsureTopics(ctx)

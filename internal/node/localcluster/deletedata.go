@@ -25,14 +25,30 @@ type startTopic struct {
 	configs              map[string]string
 }
 
+// topicNames returns those of Topics and of Files.
+func (h *Hooks) topicNames() (names []string) {
+	for _, t := range h.Topics {
+		names = append(names, t.Topic)
+	}
+	if h.declared == nil {
+		return names
+	}
+	for name, t := range h.declared.Topics {
+		if !t.Absent {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
 // noteStartTopics is one attempt, for poll.
 func (c *Cluster) noteStartTopics() error {
 	img := c.Node(1).Image()
 	c.startTopics = map[string]startTopic{}
-	for _, asked := range c.hooks.Topics {
-		t := img.Topic(asked.Topic)
+	for _, name := range c.hooks.topicNames() {
+		t := img.Topic(name)
 		if t == nil {
-			return notYet("node 1 does not know topic %s", asked.Topic)
+			return notYet("node 1 does not know topic %s", name)
 		}
 		configs := img.Configs(metadata.TopicResource, t.Name)
 		c.startTopics[t.Name] = startTopic{t.Name, len(t.Partitions), len(t.Partitions[0].Target()), configs}
@@ -42,7 +58,7 @@ func (c *Cluster) noteStartTopics() error {
 
 // DeleteData leaves only the topics of the start, without records and with their first configs, and the groups that have members.
 // It keeps those topics if it can, because a running consumer would keep its position in a new topic of the same name.
-// The schemas stay too: a running serializer would go on writing the ids that it has cached. keeps I5
+// The schemas stay too: a running serializer would go on writing the ids that it has cached. It applies the files again. keeps I5
 func (c *Cluster) DeleteData(ctx context.Context) error {
 	n, err := c.adminNode()
 	if err != nil {
@@ -60,6 +76,9 @@ func (c *Cluster) DeleteData(ctx context.Context) error {
 				return err
 			}
 		}
+	}
+	if err := c.applyFiles(ctx); err != nil {
+		return err
 	}
 	c.log.Info("the test deleted all data")
 	return nil

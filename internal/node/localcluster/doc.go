@@ -3,7 +3,8 @@
 //
 //	I1  a node's ports stay reserved while it is stopped, so that a restart cannot lose them to another process
 //	I2  Start and Restart return when every running node shows every running broker as unfenced
-//	I3  the cluster's own requests use no listener, so no login, ACL or injected fault stops them
+//	I3  the cluster's own requests use no listener of clients, so no login, ACL or injected fault stops them
 //	I4  every listener is on loopback, except those that Access.ContainerHost asks for: one for Kafka clients, and the schema registry
 //	I5  DeleteData deletes a topic of the start only if its partitions, replicas or configs cannot be restored
+//	I6  Start and DeleteData return when every running node has what Hooks.Files declare
 package localcluster

@@ -47,6 +47,9 @@ func (c *Cluster) prepare(o Options) (err error) {
 	if c.security, err = newSecurity(o.Hooks.Access, o.Nodes, given[0]); err != nil {
 		return err
 	}
+	if err := c.fitFiles(o.Nodes, given[0]); err != nil {
+		return err
+	}
 	var voters []string
 	for i := range o.Nodes {
 		number := 0
@@ -69,7 +72,7 @@ func (c *Cluster) prepare(o Options) (err error) {
 		maps.Copy(p, given[i])
 		maps.Copy(p, c.security.listeners(m))
 		maps.Copy(p, map[string]string{"node.id": id, "log.dirs": dir, "controller.quorum.voters": strings.Join(voters, ",")})
-		c.security.addSuperUsers(p)
+		c.security.addSuperUsers(p, c.hooks.declared != nil)
 		if err := c.fixHTTPPorts(p); err != nil {
 			return err
 		}

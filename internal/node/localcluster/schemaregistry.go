@@ -78,7 +78,7 @@ func (c *Cluster) registryURLs(host string) (urls []string) {
 
 // anonymousLogin returns the login of serializers in a cluster with ACLs and without users. There the registry asks for a
 // password, because the listener between the nodes does. The login leads to the principal that Kafka clients have.
-func anonymousLogin() User { return User{auth.Anonymous.Name, rand.Text()} }
+func anonymousLogin() User { return User{Name: auth.Anonymous.Name, Password: rand.Text()} }
 
 // registryClient returns nil without URLs.
 func (s *security) registryClient(u User, urls []string) *RegistryClient {

@@ -124,7 +124,7 @@ func (s *security) connectNodes() {
 	between := "PLAINTEXT"
 	if s.nodesLogIn {
 		between = "SASL_PLAINTEXT"
-		self := User{nodeUser, rand.Text()}
+		self := User{Name: nodeUser, Password: rand.Text()}
 		for _, listener := range []string{"INTERNAL", "CONTROLLER"} {
 			s.properties[config.ListenerPrefix(listener)+"sasl.enabled.mechanisms"] = "PLAIN"
 			s.acceptPasswords(listener, loginOptions(self), []User{self})
@@ -180,11 +180,14 @@ func (s *security) listeners(m *member) map[string]string {
 }
 
 // addSuperUsers lets the cluster's own requests, and those between the nodes, pass an authorizer. keeps I3
-func (s *security) addSuperUsers(properties map[string]string) {
+func (s *security) addSuperUsers(properties map[string]string, hasFiles bool) {
 	if properties["authorizer.class.name"] == "" {
 		return
 	}
 	users := properties["super.users"] + ";" + ownPrincipal.String()
+	if hasFiles {
+		users += ";User:" + AdminUser
+	}
 	if s.nodesLogIn {
 		users += ";User:" + nodeUser
 	}

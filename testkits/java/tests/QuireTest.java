@@ -35,6 +35,17 @@ class QuireTest {
     }
 
     @Test
+    void apply(@TempDir Path directory) throws Exception {
+        Path file = Files.writeString(directory.resolve("kafka.yaml"), "topics: {orders: {replicas: 3}}\nusers: {shop: {writes: orders}}");
+        try (Quire quire = Quire.options().apply(file).apply(directory).start()) {
+            assertThat(quire.leader("orders", 0)).isEqualTo(1);
+            assertThat(quire.clientProperties("shop").get("sasl.jaas.config")).asString().contains("username=\"shop\"");
+        }
+        Files.writeString(file, "topics:\n  orders: {partitons: 3}");
+        assertThatThrownBy(() -> Quire.options().apply(file).start()).hasMessageContaining("kafka.yaml:2: ");
+    }
+
+    @Test
     void operations() {
         Quire quire = Quire.options().brokers(3).topic("orders", 1, Map.of("retention.ms", 60000)).setting("num.partitions", 2).start();
         try (quire) {

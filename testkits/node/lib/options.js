@@ -1,6 +1,7 @@
 'use strict';
 // The options of a cluster, and the command line that they lead to.
 
+const { fileURLToPath } = require('node:url');
 const { inspect } = require('node:util');
 const { QuireError } = require('./process.js');
 
@@ -89,10 +90,23 @@ function aclsFlag(acls) {
 }
 
 /**
+ * @param {string | URL} file
+ * @returns {string}
+ */
+function applyFlag(file) {
+  if (typeof file === 'string') return `--apply=${file}`;
+  if (file?.protocol === 'file:') return `--apply=${fileURLToPath(file.href)}`;
+  throw new QuireError(`apply has ${inspect(file)}: expected a path such as 'kafka.yaml', or a list of paths`);
+}
+
+/**
  * @param {Omit<api.Options, 'startTimeoutMs' | 'onDeath'>} options
  * @returns {string[]}
  */
-function commandLine({ brokers = 1, port = 0, topics = {}, settings = {}, inMemory, users = {}, tls, acls, containerHost, ...others }) {
+function commandLine(options) {
+  const {
+    brokers = 1, port = 0, topics = {}, settings = {}, inMemory, users = {}, tls, acls, containerHost, apply = [], ...others
+  } = options;
   refuseUnknown(others);
   const args = ['dev', '--json', '--verbose', `--brokers=${brokers}`, `--port=${port}`];
   args.push('--override=schema.registry.topic.protection.enable=false'); // a test deletes _schemas to start again from id 1
@@ -100,6 +114,7 @@ function commandLine({ brokers = 1, port = 0, topics = {}, settings = {}, inMemo
   if (tls) args.push('--tls');
   if (acls !== undefined) args.push(aclsFlag(acls));
   if (containerHost) args.push(`--container-host=${containerHost}`);
+  args.push(...[apply].flat().map(applyFlag));
   for (const [name, topic] of entries('topics', topics, 'names with partition counts, such as { orders: 3 }')) {
     if (name.includes(':')) throw new QuireError(`the topic name ${JSON.stringify(name)} has a colon`);
     const { partitions, configs } = readTopic(topic);

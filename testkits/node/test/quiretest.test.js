@@ -12,11 +12,28 @@ const os = require('node:os');
 const path = require('node:path');
 const { json } = require('node:stream/consumers');
 const { test } = require('node:test');
+const { pathToFileURL } = require('node:url');
 const vm = require('node:vm');
 const { QuireError, start } = require('quiretest');
 
 /** @param {string} script */
 const runNode = (script) => spawnSync(process.execPath, ['-e', script], { encoding: 'utf8', timeout: 60_000 });
+
+test('apply', async (t) => {
+  using directory = fs.mkdtempDisposableSync(path.join(os.tmpdir(), 'apply-'));
+  const file = path.join(directory.path, 'kafka.yaml');
+  fs.writeFileSync(file, 'topics: {orders: {replicas: 3}}\nusers: {shop: {writes: orders}}');
+  for (const apply of [file, [pathToFileURL(file), directory.path]]) {
+    const quire = await start({ apply });
+    t.after(() => quire.close());
+    assert.equal(await quire.leader('orders'), 1);
+    assert.equal(quire.clientConfig('shop')['sasl.username'], 'shop');
+  }
+  fs.writeFileSync(file, 'topics:\n  orders: {partitons: 3}');
+  await assert.rejects(start({ apply: file }), /kafka\.yaml:2: /);
+  // @ts-expect-error: it takes paths
+  await assert.rejects(start({ apply: { topics: {} } }), /expected a path/);
+});
 
 test('operations', async (t) => {
   const quire = await start({ brokers: 3, topics: { orders: { configs: { 'retention.ms': 60000 } } }, settings: { 'num.partitions': 2 } });

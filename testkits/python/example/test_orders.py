@@ -32,6 +32,12 @@ def test_an_acl_refuses_a_topic(quire: Quire) -> None:
     assert send(quire.client_config("shop"), "salaries", b"more") == KafkaError.TOPIC_AUTHORIZATION_FAILED
 
 
+@pytest.mark.quire(apply="kafka.yaml")
+def test_the_shop_has_its_rights(quire: Quire) -> None:
+    assert send(quire.client_config("shop"), "orders", b"tea") is None
+    assert send(quire.client_config("shop"), "salaries", b"more") == KafkaError.TOPIC_AUTHORIZATION_FAILED
+
+
 FAST_HEARTBEATS = {"group.consumer.heartbeat.interval.ms": 100, "group.consumer.min.heartbeat.interval.ms": 100}
 
 

@@ -1,11 +1,13 @@
 """The options of a cluster, and the command line that they lead to."""
 
 import json
+import os
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field
 from datetime import timedelta
 
 Settings = Mapping[str, str | int | float | bool | timedelta | list[str]]
+File = str | os.PathLike[str]
 
 
 @dataclass(frozen=True)
@@ -67,6 +69,18 @@ def topic_flags(topics: Mapping[str, int | Topic] | None) -> list[str]:
         topic = given if isinstance(given, Topic) else Topic(given)
         configs = [f"{key}={value}" for key, value in texts(topic.configs).items()]
         flags.append(":".join([f"--topic={name}", str(topic.partitions), *configs]))
+    return flags
+
+
+def apply_flags(files: File | Iterable[File] | None) -> list[str]:
+    if files is None:
+        return []
+    paths = files if isinstance(files, Iterable) and not isinstance(files, str | Mapping) else [files]
+    flags = []
+    for path in paths:
+        if not isinstance(path, str | os.PathLike):
+            raise TypeError(f"apply is {files!r}: expected a path such as 'kafka.yaml', or a list of paths")
+        flags.append(f"--apply={os.fspath(path)}")
     return flags
 
 

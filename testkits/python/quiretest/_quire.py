@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any, TypedDict, Unpack
 from urllib.parse import urlsplit
 
-from ._options import Acl, Settings, Topic, acl_flags, texts, topic_flags, user_flags
+from ._options import Acl, File, Settings, Topic, acl_flags, apply_flags, texts, topic_flags, user_flags
 from ._process import Process, QuireError
 
 CALL_TIMEOUT = 45.0  # longer than the broker's own limit, whose error says more
@@ -64,15 +64,17 @@ def start(
     tls: bool = False,
     acls: Iterable[Acl] | None = None,
     container_host: str | None = None,
+    apply: File | Iterable[File] | None = None,
 ) -> Quire:
     """Starts a cluster, and returns when it serves. `topics` gives each topic's partitions; `settings` are broker settings.
 
     With `users`, which gives each user's password, clients must log in. With `acls`, they may do only what those allow.
     `container_host` is the name by which containers reach this machine. `Quire.client_config` has a client's settings for all these.
+    `apply` names files or directories of `quire apply`. The cluster starts with their topics, schemas, users and rights.
     """
     arguments = ["dev", "--json", "--verbose", f"--brokers={brokers}", f"--port={port}"]
     arguments.append("--override=schema.registry.topic.protection.enable=false")  # a test deletes _schemas to start again from id 1
-    arguments += [*topic_flags(topics), *user_flags(users), *acl_flags(acls)]
+    arguments += [*topic_flags(topics), *user_flags(users), *acl_flags(acls), *apply_flags(apply)]
     arguments += [f"--override={key}={value}" for key, value in texts(settings).items()]
     if in_memory:
         arguments.append("--in-memory")

@@ -58,6 +58,20 @@ def test_operations(quire: Quire, monkeypatch: pytest.MonkeyPatch) -> None:
     quire.restart(1, 2)
 
 
+def test_apply(tmp_path: Path) -> None:
+    file = tmp_path / "kafka.yaml"
+    file.write_text("topics: {orders: {replicas: 3}, salaries: {}}\nusers: {shop: {password: {env: UNSET_PASSWORD}, writes: orders}}")
+    for files in file, str(file), [tmp_path]:
+        with quiretest.start(apply=files) as quire:
+            quire.reset(data=True)
+            assert list(AdminClient(quire.client_config("shop")).list_topics(timeout=30).topics) == ["orders"]
+    file.write_text("topics:\n  orders: {partitons: 3}")
+    with pytest.raises(QuireError, match=r"kafka\.yaml:2: "):
+        quiretest.start(apply=file)
+    with pytest.raises(TypeError, match="expected a path"):
+        quiretest.start(apply={"topics": {}})
+
+
 def test_schema_registry() -> None:
     with quiretest.start(brokers=3, tls=True, users={"app": "a:b"}) as quire:
         config = quire.schema_registry_config()

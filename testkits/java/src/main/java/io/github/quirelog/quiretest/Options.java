@@ -1,5 +1,6 @@
 package io.github.quirelog.quiretest;
 
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -47,6 +48,11 @@ public final class Options {
         StringBuilder flag = new StringBuilder("--topic=" + name + ":" + partitions);
         configs.forEach((key, value) -> flag.append(':').append(key).append('=').append(text(key, value)));
         return with(flag.toString());
+    }
+
+    /** Starts with the topics, schemas, users and rights of a file or directory of {@code quire apply}, and of other calls. */
+    public Options apply(Path file) {
+        return with("--apply=" + file.toAbsolutePath());
     }
 
     /** Sets a broker setting, such as {@code num.partitions}. */
