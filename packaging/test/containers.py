@@ -116,6 +116,24 @@ def defaults():
     assert (data / "meta.properties").exists(), "quire serve did not use the volume at /data"
 
 
+def declared_file():
+    files, volume = directory(), unique()
+
+    def start(text):
+        (files / "kafka.yaml").write_text(text)
+        return Container.start(volumes={DATA: volume, "/etc/quire/apply": files},
+                               env={"QUIRE_APPLY": "/etc/quire/apply", "QUIRE_APPLY_MAX_REPLICAS": 1})
+    node = start("topics: {orders: {replicas: 3, retention: 30d}}").await_health()
+    contains(node.exec("quire", "topic", "list"), "orders")
+    stop(node)
+    node = start("topics: {orders: {absent: true}}").await_log("would delete records")
+    contains(node.exec("quire", "topic", "list"), "orders")
+    node.exec("quire", "container", "health", code=1)
+    node.exec("quire", "apply", "/etc/quire/apply", "--yes", "--delete-records")
+    eventually(lambda: node.exec("quire", "container", "health"))
+    stop(node)
+
+
 def tools_are_scripts():
     """Kafka's tools are shell scripts, and many commands name the shell. The node starts as in the charts for apache/kafka."""
     start = "for s in bash-config configureDefaults configure launch; do . /etc/kafka/docker/$s; done"
@@ -334,7 +352,7 @@ def systemd():
 
 
 CHECKS = {f.__name__: f for f in (lab, tutorial, faults, defaults, tools_are_scripts, shared_network, testcontainers, bad_input,
-                                  confluent, bitnami, swarm, kubernetes, systemd)}
+                                  confluent, bitnami, declared_file, swarm, kubernetes, systemd)}
 # These checks have several nodes, or kill one.
 EXPECTED_GUARDS = dict.fromkeys(("lab", "tutorial", "faults", "bitnami", "kubernetes", "systemd"), guardlog.KILL)
 EXPECTED_GUARDS["bad_input"] = {"dir-offline"}  # one volume is not writable

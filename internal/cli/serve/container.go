@@ -58,9 +58,10 @@ func runContainer(env command.Env, root string, environ []string, settings strin
 		c.KeepStoredID()
 	}
 	pending := filepath.Join(root, pendingFile)
-	if len(c.Topics) > 0 { // before Save, after which the node may be found healthy
+	files := readMountedFiles(container.Variables(environ))
+	if len(c.Topics) > 0 || files != (mountedFiles{}) { // before Save, after which the node may be found healthy
 		if err := os.WriteFile(pending, []byte("the node is starting"), 0o644); err != nil {
-			c.Warnings = append(c.Warnings, fmt.Sprintf("the health check does not wait for %s: %v", container.TopicsVariable, err))
+			c.Warnings = append(c.Warnings, fmt.Sprintf("the health check does not wait for %s: %v", pendingVariables, err))
 		}
 	}
 	if err := c.SaveClientFiles(); err != nil {
@@ -91,6 +92,9 @@ func runContainer(env command.Env, root string, environ []string, settings strin
 		if err := checkNewNode(c, report.Resolved); err != nil && isNew {
 			report.Errors = append(report.Errors, err)
 		}
+		if files.err != nil && isNew && layers.HasRole("broker") { // a broker with data serves all the same
+			report.Errors = append(report.Errors, files.err)
+		}
 		switch {
 		case c.GivenID != "":
 			options.ClusterID = c.ClusterID
@@ -116,7 +120,7 @@ func runContainer(env command.Env, root string, environ []string, settings strin
 		}
 	}
 	awaitListenerHosts(root, report.Resolved, log)
-	return launch{report: report, log: log, container: c, options: options, pending: pending}.run(env)
+	return launch{report: report, log: log, container: c, options: options, files: files, pending: pending}.run(env)
 }
 
 // containerReady announces a node that serves. If the node did not get the default admin port, the health check must not

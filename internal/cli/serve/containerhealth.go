@@ -13,7 +13,6 @@ import (
 
 	"github.com/quire-log/quire/internal/cli/serverconfig"
 	"github.com/quire-log/quire/internal/config"
-	"github.com/quire-log/quire/internal/config/container"
 )
 
 const healthTimeout = 4 * time.Second
@@ -21,7 +20,7 @@ const healthTimeout = 4 * time.Second
 // containerHealth asks /readyz. Without an admin listener it connects to each listener, which a broker opens once it is ready.
 func containerHealth(root string, environ []string) error {
 	if reason, err := os.ReadFile(filepath.Join(root, pendingFile)); err == nil {
-		return fmt.Errorf("the topics of %s do not exist yet: %s", container.TopicsVariable, reason)
+		return fmt.Errorf("the cluster lacks what %s declares: %s", pendingVariables, reason)
 	}
 	file, saved, err := serverconfig.OfContainer(root, environ)
 	if err != nil {

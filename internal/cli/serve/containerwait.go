@@ -18,16 +18,32 @@ import (
 	"github.com/quire-log/quire/internal/node"
 )
 
-// pendingFile fails the health check until the container's topics exist, and holds the reason.
-const pendingFile = container.FinalFile + ".pending"
+const (
+	// pendingFile fails the health check until the cluster has what pendingVariables declare, and holds the reason.
+	pendingFile      = container.FinalFile + ".pending"
+	pendingVariables = container.TopicsVariable + " or " + applyVariable
+)
 
 const (
 	pollInterval   = 250 * time.Millisecond
 	attemptTimeout = 10 * time.Second
 )
 
-// createTopics returns when the container's topics exist, one is refused for good, or ctx ends. It waits for missing brokers.
-func (l launch) createTopics(ctx context.Context, n *node.Node) {
+// prepareCluster lets the health check pass once a broker has created the container's topics and applied its files.
+func (l launch) prepareCluster(ctx context.Context, n *node.Node) {
+	layers := config.Layers{Static: config.Complete(l.report.Resolved)}
+	if layers.HasRole("broker") && (!l.createTopics(ctx, n, layers) || !l.applyFiles(ctx, n)) {
+		return
+	}
+	if _, err := os.Stat(l.pending); errors.Is(err, fs.ErrNotExist) {
+		return
+	} else if err := os.Remove(l.pending); err != nil {
+		l.log.Warn("the health check will fail", "error", err)
+	}
+}
+
+// createTopics waits for missing brokers. It returns false if a topic is refused for good, or ctx ends.
+func (l launch) createTopics(ctx context.Context, n *node.Node, layers config.Layers) bool {
 	var topics []kmsg.CreateTopicsRequestTopic
 	for _, t := range l.container.Topics {
 		topic := kmsg.CreateTopicsRequestTopic{Topic: t.Name, NumPartitions: t.Partitions, ReplicationFactor: t.Replicas}
@@ -36,21 +52,12 @@ func (l launch) createTopics(ctx context.Context, n *node.Node) {
 		}
 		topics = append(topics, topic)
 	}
-	layers := config.Layers{Static: config.Complete(l.report.Resolved)}
-	if !layers.HasRole("broker") {
-		topics = nil
-	}
 	for reported := ""; ; {
 		attempt, cancel := context.WithTimeout(ctx, attemptTimeout)
 		err := n.CreateMissingTopics(attempt, topics)
 		cancel()
 		if err == nil {
-			if _, err := os.Stat(l.pending); errors.Is(err, fs.ErrNotExist) {
-				return
-			} else if err := os.Remove(l.pending); err != nil {
-				l.log.Warn("the health check will fail", "error", err)
-			}
-			return
+			return true
 		}
 		refusal, _ := errors.AsType[*kerr.Error](err)
 		lacksBrokers := refusal.Code == kerr.InvalidReplicationFactor.Code && namesQuorum(l.container, layers)
@@ -61,11 +68,11 @@ func (l launch) createTopics(ctx context.Context, n *node.Node) {
 				"error", errors.Join(err, os.WriteFile(l.pending, []byte(reported), 0o644)))
 		}
 		if !waits {
-			return
+			return false
 		}
 		select {
 		case <-ctx.Done():
-			return
+			return false
 		case <-time.After(pollInterval):
 		}
 	}

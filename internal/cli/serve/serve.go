@@ -104,7 +104,8 @@ type launch struct {
 	log       *slog.Logger
 	container *container.Config // nil outside the image
 	options   node.Options      // what the container adds
-	pending   string            // the file that says why the container's topics do not exist yet
+	files     mountedFiles
+	pending   string // pendingFile, below the container's root
 }
 
 // run serves until a signal arrives or the node fails, and returns the exit code.
@@ -168,7 +169,7 @@ func (l launch) run(env command.Env) int {
 		if l.container != nil {
 			l.warnOfOtherPasswords(s.node)
 			announcing.Go(func() {
-				l.createTopics(starting, s.node)
+				l.prepareCluster(starting, s.node)
 				if starting.Err() == nil {
 					l.containerReady(env.Stdout, s.node.AdminAddr(), s.node.ID())
 				}
