@@ -61,12 +61,20 @@ func Command(env command.Env) *cobra.Command {
 			return p.prepare(ctx)
 		}))
 	prepare.Flags().BoolVar(&renew, "renew", false, "only install a renewed certificate, and exit with 1 if there was one")
+	var mayDelete bool
+	apply := step(env, "apply", "apply the files that its values name", 4*time.Minute, loaded(func(p *pod, ctx context.Context) error {
+		if err := p.prepare(ctx); err != nil {
+			return err
+		}
+		return p.apply(ctx, mayDelete)
+	}))
+	apply.Flags().BoolVar(&mayDelete, "delete-records", false, "allow a plan that deletes records")
 	return command.Group(c, nil,
 		step(env, "start", "run a pod's node, which joins its cluster if its volume is empty", 0, loaded((*pod).start)),
 		step(env, "pre-stop", "wait until a pod's node can stop safely", 4*time.Minute, loaded((*pod).preStopHook)),
 		step(env, "before-upgrade", "check new values, and decommission the pods that they remove", 4*time.Minute, (*pod).beforeUpgrade),
 		step(env, "after-upgrade", "set the users' passwords, and give new brokers partitions", 4*time.Minute, loaded((*pod).afterUpgrade)),
-		prepare,
+		apply, prepare,
 	)
 }
 

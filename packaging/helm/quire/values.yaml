@@ -45,6 +45,12 @@ users:
   secret: "" # has a key for each SCRAM user, with the password as its value; turns ACLs on
   superUsers: [admin]
 
+apply: # files of quire apply, which a Job applies after each installation and upgrade
+  files: {} # texts by file name, such as kafka.yaml, and the schema files that they name
+  configMap: "" # an existing ConfigMap with such files
+  secret: "" # has their passwords; each key is a variable, and a file beside them
+  deleteRecords: false # allows a plan that deletes records; give it with --set, for one upgrade
+
 external:
   enabled: false
   type: LoadBalancer # or NodePort, or ClusterIP behind a gateway

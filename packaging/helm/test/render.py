@@ -57,6 +57,10 @@ BAD = [
     ({"console": {"oidc": {"issuerUrl": "https://login.example.com", "clientId": "quire"}}}, "console.oidc.allowedGroups"),
     ({**REGISTRY, "tls": {"secret": "tls"}}, "needs users.secret"),
     ({"schemaRegistry": {"port": 80}}, "port"),
+    ({"apply": {"files": {"kafka.yaml": {"topics": {}}}}}, "kafka.yaml"),
+    ({"apply": {"files": {"teams/shop.yaml": "topics:"}}}, "teams/shop.yaml"),
+    ({"apply": {"deleteRecords": "false"}}, "deleteRecords"),
+    ({"apply": {"files": {"kafka.yaml": "topics:"}, "configMap": "quire-apply"}}, "rename it"),
     ({"backup": {"url": "https://bucket"}}, "url"),
     ({"backup": {"url": "file:///backups"}}, "backup.claim"),
     ({"backup": {"schedule": "daily"}}, "schedule"),
@@ -189,6 +193,31 @@ def check_registry() -> None:
         assert not any(re.search("schema.registry", d) for d in documents(CHART, values).values())
 
 
+def check_apply(quire: str) -> None:
+    def job(found: dict[tuple[str, str], str]) -> str:
+        return next(d for (kind, name), d in found.items() if kind == "Job" and name.startswith("shop-apply-"))
+
+    def command(text: str) -> list[str]:
+        return re.search(r"command: \[(.*)]", text)[1].split(", ")
+
+    files = {"kafka.yaml": "topics:\n  {{ .Release.Name }}: {retention: 30d} # <$(A)> \"\u00e9\"\n---\n", "order.avsc": '"int"'}
+    values = {**SECURE, "objectStore": {"secret": "s3"}}
+    on = documents(CHART, {**values, "apply": {"files": files, "configMap": "teams", "secret": "passwords"}})
+    assert json.loads(re.search("^data: (.*)", on["ConfigMap", "shop-apply"], re.M)[1]) == files
+    assert command(job(on)) == ["quire", "kubernetes", "apply", "--timeout", "270s"]
+    for text in "hook: post-install,post-upgrade\n", 'hook-weight: "1"', "mountPath: /etc/quire/apply", "name: shop-apply\n", "name: teams", "name: s3":
+        assert text in job(on), text
+    assert job(on).count("name: passwords") == 2
+    for key, without in documents(CHART, values).items():
+        assert "shop-apply" not in without and (key[0] != "StatefulSet" or on[key] == without), key
+
+    deleting = documents(CHART, {"apply": {"configMap": "teams", "deleteRecords": True}})
+    assert ("ConfigMap", "shop-apply") not in deleting and "name: shop-apply\n" not in job(deleting)
+    assert command(job(deleting))[-1] == "--delete-records" and "".join(deleting.values()).count("--delete-records") == 1
+    assert "--delete-records" in run(quire, "kubernetes", "apply", "--help")
+    assert not any("shop-apply" in d for d in documents(CHART, {"apply": None}).values())  # as after --reuse-values of an earlier chart
+
+
 def check_scraping() -> None:
     """With TLS, the ServiceMonitor logs in with the Secrets from which the pods take their passwords."""
     values = {"serviceMonitor": {"enabled": True}, "mirror": MIRROR}
@@ -293,6 +322,7 @@ def main():
         check_renewal(sys.argv[1], root)
     check_without_helm()
     check_registry()
+    check_apply(sys.argv[1])
     check_scraping()
     for values, cause in BAD:
         assert cause in (refusal := run("helm", "template", "quire", CHART, "--values", "-", values=values, fails=True)), (values, refusal)

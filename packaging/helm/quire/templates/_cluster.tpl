@@ -151,6 +151,9 @@ quire/layout: {{ printf "separate=%t,tls=%t,domain=%s" .Values.controllers.separ
 {{- if and ($v.schemaRegistry).enabled $v.tls.secret (not $v.users.secret) }}
 {{- fail "schemaRegistry.enabled with tls.secret needs users.secret: the registry asks for a login when a listener does, as that between the nodes then does" }}
 {{- end }}
+{{- if and ($v.apply).files (eq (($v.apply).configMap | default "") (print $name "-apply")) }}
+{{- fail (printf "apply.configMap is %s-apply, which is the name of the chart's ConfigMap for apply.files: rename it" $name) }}
+{{- end }}
 {{- if and (hasPrefix "file:" $v.backup.url) (not (or $v.backup.claim $v.extraVolumeMounts)) }}
 {{- fail "backup.url is a directory: set backup.claim, and use file:///backups" }}
 {{- end }}

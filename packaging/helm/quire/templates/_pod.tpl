@@ -124,3 +124,23 @@ volumeMounts:
 {{- end }}
 {{- $_ := unset $pod "priorityClassName" }}
 {{- end }}
+
+{{/* Gives a pod and its container the files and the passwords of the value apply. Takes the root and both. */}}
+{{- define "quire.mountApply" -}}
+{{- $apply := (first .).Values.apply }}
+{{- $pod := index . 1 }}
+{{- $container := index . 2 }}
+{{- $sources := list }}
+{{- if $apply.files }}
+{{- $sources = append $sources (dict "configMap" (dict "name" (print (include "quire.name" (first .)) "-apply"))) }}
+{{- end }}
+{{- with $apply.configMap }}
+{{- $sources = append $sources (dict "configMap" (dict "name" .)) }}
+{{- end }}
+{{- with $apply.secret }}
+{{- $sources = append $sources (dict "secret" (dict "name" .)) }}
+{{- $_ := set $container "envFrom" (append ($container.envFrom | default list) (dict "secretRef" (dict "name" .))) }}
+{{- end }}
+{{- $_ := set $pod "volumes" (append $pod.volumes (dict "name" "apply" "projected" (dict "sources" $sources))) }}
+{{- $_ := set $container "volumeMounts" (append $container.volumeMounts (dict "name" "apply" "mountPath" "/etc/quire/apply" "readOnly" true)) }}
+{{- end }}

@@ -37,7 +37,12 @@ subjects:
 {{- if .Values.users.secret }}
 {{- $mounts = list (dict "name" "users" "mountPath" "/etc/quire/users" "readOnly" true) }}
 {{- end }}
-{{- range $command, $events := dict "before-upgrade" $before "after-upgrade" "post-install,post-upgrade,post-rollback" }}
+{{- $jobs := dict "before-upgrade" $before "after-upgrade" "post-install,post-upgrade,post-rollback" }}
+{{- $apply := .Values.apply | default dict }}
+{{- if or $apply.files $apply.configMap }}{{/* Not after a rollback: older files could delete records that newer ones keep. */}}
+{{- $_ := set $jobs "apply" "post-install,post-upgrade" }}
+{{- end }}
+{{- range $command, $events := $jobs }}
 {{- $pod := include "quire.jobPod" $ | fromYaml }}
 {{- with $.Values.users.secret }}
 {{- $_ := set $pod "volumes" (append $pod.volumes (dict "name" "users" "secret" (dict "secretName" .))) }}
@@ -47,6 +52,8 @@ subjects:
 {{- $_ := set $pod "serviceAccountName" $account }}
 {{- $_ := set $pod "automountServiceAccountToken" true }}
 {{- include "quire.needNothing" (list $ $pod $container) }}
+{{- else if eq $command "apply" }}
+{{- include "quire.mountApply" (list $ $pod $container) }}
 {{- end }}
 ---
 apiVersion: batch/v1
@@ -58,6 +65,9 @@ metadata:
     quire/revision: {{ quote $revision }}
   annotations:
     helm.sh/hook: {{ $events }}
+    {{- if eq $command "apply" }}
+    helm.sh/hook-weight: "1"
+    {{- end }}
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
     helm.sh/hook-output-log-policy: hook-failed
 spec:
@@ -71,7 +81,8 @@ spec:
       {{- toYaml $pod | nindent 6 }}
       containers:
         - name: quire
-          command: [quire, kubernetes, {{ $command }}, --timeout, {{ $.Values.scaling.timeoutSeconds }}s]
+          command: [quire, kubernetes, {{ $command }}, --timeout, {{ $.Values.scaling.timeoutSeconds }}s
+            {{- if and (eq $command "apply") $apply.deleteRecords }}, --delete-records{{ end }}]
           {{- toYaml $container | nindent 10 }}
           resources:
             requests: {cpu: 50m, memory: 128Mi}
