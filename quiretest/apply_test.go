@@ -34,7 +34,8 @@ func (r *rig) mayWrite(user string, want ...string) {
 	r.t.Helper()
 	for _, topic := range []string{"orders", "salaries"} {
 		err := r.client(user).ProduceSync(r.t.Context(), &kgo.Record{Topic: topic}).FirstErr()
-		if allowed := slices.Contains(want, topic); (allowed && err != nil) || (!allowed && !errors.Is(err, kerr.TopicAuthorizationFailed)) {
+		allowed := slices.Contains(want, topic)
+		if (allowed && err != nil) || (!allowed && !errors.Is(err, kerr.TopicAuthorizationFailed)) {
 			r.t.Errorf("%s writes to %s: %v", user, topic, err)
 		}
 	}

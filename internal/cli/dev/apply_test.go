@@ -54,7 +54,8 @@ func TestApplyRefuses(t *testing.T) {
 		{"users: {shop: {writes: a}}", `--acls=[{"user":"shpo","operations":["read"],"topic":"a"}]`, 2, "expected shop"},
 		{"compatibility: full", "--override=schema.registry.listener=", 1, "no broker serves a schema registry"},
 	} {
-		if code, out := runUntilAnnounced(strings.NewReader(c.file), "--apply=-", c.flag); code != c.code || !strings.Contains(out, c.want) {
+		code, out := runUntilAnnounced(strings.NewReader(c.file), "--apply=-", c.flag)
+		if code != c.code || !strings.Contains(out, c.want) {
 			t.Errorf("%+v: exit code %d: %s", c, code, out)
 		}
 	}

@@ -36,7 +36,7 @@ const brokersMax = 9
 // Command is `quire dev`.
 func Command(env command.Env) *cobra.Command {
 	c := &cobra.Command{
-		Use:     "dev [--port N] [--brokers N] [--topic SPEC]... [--apply FILE]... [--override KEY=VALUE]... [--in-memory] [--json] [--demo]",
+		Use:     "dev [--port N] [--brokers N] [--topic SPEC]... [--apply FILE]... [--override KEY=VALUE]... [--json] [--demo]",
 		Short:   "run a temporary node or cluster, and inject faults",
 		Long:    about,
 		Example: example,
@@ -82,7 +82,8 @@ func Command(env command.Env) *cobra.Command {
 			return command.Usagef("%v", err)
 		}
 		if a := r.hooks.Access; r.demo && (a.TLS || len(a.Users) > 0 || a.ACLs != nil) {
-			return command.Usagef("the clients of --demo do not log in, so it cannot be combined with --user, --tls, --acls or a file's users")
+			return command.Usagef("the clients of --demo do not log in, so it cannot be combined with --user, --tls, --acls " +
+				"or a file's users")
 		}
 		if !c.Flags().Changed("port") && !r.forProgram {
 			*port = int(preferredPort(defaultPort, r.brokers))
