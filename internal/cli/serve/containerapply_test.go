@@ -38,7 +38,8 @@ func runWithFile(t *testing.T, root, text string, out *watcher, signals chan os.
 		"QUIRE_APPLY=" + file, "KAFKA_LOG_DIRS=" + root + "/data", "KAFKA_LISTENERS=PLAINTEXT://127.0.0.1:0",
 		"KAFKA_ADMIN_LISTENER=", "KAFKA_CONSOLE_LISTENER=",
 	}, variables...)
-	code = runContainer(command.Env{Stdout: out, Stderr: out, Interrupted: func() <-chan os.Signal { return signals }}, root, variables, "", false)
+	env := command.Env{Stdout: out, Stderr: out, Interrupted: func() <-chan os.Signal { return signals }}
+	code = runContainer(env, root, variables, "", false)
 	if _, err := os.Stat(root + pendingFile); err == nil {
 		return code, fmt.Sprint(out.String(), "unhealthy: ", containerHealth(root, nil))
 	}
@@ -72,7 +73,8 @@ users: {shop: {password: {env: SHOP_PASSWORD}, writes: a}}`
 	} {
 		t.Setenv("SHOP_PASSWORD", step.password)
 		signals := make(chan os.Signal, 1)
-		out := &watcher{texts: []string{"Kafka Server started", "are not applied"}, found: sync.OnceFunc(func() { signals <- syscall.SIGTERM })}
+		terminate := sync.OnceFunc(func() { signals <- syscall.SIGTERM })
+		out := &watcher{texts: []string{"Kafka Server started", "are not applied"}, found: terminate}
 		code, log := runWithFile(t, root, step.file, out, signals, step.variable, "KAFKA_SCHEMA_REGISTRY_LISTENER=127.0.0.1:0",
 			"KAFKA_AUTHORIZER_CLASS_NAME=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "KAFKA_SUPER_USERS=User:CN=ops,O=x")
 		isHealthy := !strings.Contains(log, "unhealthy: ")
@@ -80,7 +82,7 @@ users: {shop: {password: {env: SHOP_PASSWORD}, writes: a}}`
 			t.Fatalf("%+v: exit code %d\n%s", step, code, log)
 		}
 	}
-	if got, _ := fs.Glob(os.DirFS(root+"/data"), "?-*"); !slices.Equal(got, []string{"a-0", "a-1"}) {
+	if got := must.Get(fs.Glob(os.DirFS(root+"/data"), "?-*")); !slices.Equal(got, []string{"a-0", "a-1"}) {
 		t.Errorf("partitions: %v", got)
 	}
 }
