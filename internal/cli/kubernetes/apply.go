@@ -50,7 +50,7 @@ func (p *pod) apply(ctx context.Context, mayDelete bool) error {
 		})
 	})
 	if refusal != nil {
-		return fmt.Errorf("%w\nThe files were not applied.", refusal)
+		return fmt.Errorf("the files were not applied: %w", refusal)
 	}
 	return err
 }

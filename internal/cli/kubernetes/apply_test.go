@@ -55,7 +55,8 @@ users: {shop: {password: {file: shop}}}`
 			t.Errorf("%+v: %s", step, &out)
 		}
 		if step.password != "" {
-			c := must.Get(kgo.NewClient(kgo.SeedBrokers(logins), kgo.SASL(scram.Auth{User: "shop", Pass: step.password}.AsSha512Mechanism())))
+			login := kgo.SASL(scram.Auth{User: "shop", Pass: step.password}.AsSha512Mechanism())
+			c := must.Get(kgo.NewClient(kgo.SeedBrokers(logins), login))
 			defer c.Close()
 			must.Succeed(t, c.Ping(t.Context()))
 		}
