@@ -3,7 +3,9 @@ package cli_test
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -11,6 +13,7 @@ import (
 
 	"github.com/quire-log/quire/internal/cli"
 	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/record/partitioner"
 	"github.com/quire-log/quire/internal/testing/clitest"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/quiretest"
@@ -129,13 +132,60 @@ func TestRedriveChangesNothingThatHappenedLater(t *testing.T) {
 	u.run(redriveAll, 0, "no dead letters")
 }
 
-func TestRedriveRevivesNoKeyThatHasMoved(t *testing.T) {
+func TestRedriveLooksForLaterRecordsInEveryPartition(t *testing.T) {
 	u, _ := newUser(t, quiretest.WithTopic("jobs", 1, "cleanup.policy=compact"), quiretest.WithTopic("dlq", 1))
-	u.pipe("deleted:1\n", "produce jobs -K :", 0, "")
-	u.run("topic add-partitions jobs --total 20 --yes", 0, "")
-	u.run("produce jobs --tombstone --key deleted --partition 7", 0, "")
+	const partitions = 20
+	write := func(key string, partition int, age time.Duration) {
+		line := fmt.Sprintf(`{"key":%q,"value":"v","timestamp":%d}`, key, time.Now().Add(-age).UnixMilli())
+		u.pipe(line, fmt.Sprint("produce jobs --json --partition ", partition), 0, "")
+	}
+	// No partitioner puts one of these keys into partition 0 or 7 of the 20, apart from home.
+	var keys []string
+	home := ""
+	for n := 0; len(keys) < 4 || home == ""; n++ {
+		key := fmt.Append(nil, "k", n)
+		isNear := func(p *partitioner.Partitioner) bool { return slices.Contains([]int{0, 7}, p.Partition(key, partitions)) }
+		if partitioner.CRC32.Partition(key, partitions) == 0 {
+			home = string(key)
+		} else if !slices.ContainsFunc(partitioner.All, isNear) {
+			keys = append(keys, string(key))
+		}
+	}
+	alone, deleted, backdated, newest := keys[0], keys[1], keys[2], keys[3]
+	for _, key := range []string{alone, deleted, backdated, newest, home} {
+		write(key, 0, time.Hour)
+	}
+	u.run(fmt.Sprint("topic add-partitions jobs --yes --total ", partitions), 0, "")
+	u.run("produce jobs --tombstone --partition 7 --key "+deleted, 0, "")
+	write(backdated, partitioner.Murmur2.Partition([]byte(backdated), partitions), 2*time.Hour)
+	write(newest, 7, 2*time.Hour)
+	write(home, max(partitioner.Murmur2.Partition([]byte(home), partitions), 1), 2*time.Hour)
+	u.giveUp(0, 1, 2, 3, 4)
+	u.run(redriveAll, 0, "Sent 3 records back.\nLeft out 2 dead letters whose key has a later record")
+	u.prints("consume jobs --partition 0 --from 5 --show key", alone+"\n"+newest+"\n"+home+"\n")
+	u.run(redriveAll, 0, "no dead letters")
+}
+
+func TestRedrivesAtTheSameTimeSendEachDeadLetterOnce(t *testing.T) {
+	u, _ := newUser(t, quiretest.WithTopic("jobs", 1), quiretest.WithTopic("dlq", 1))
+	u.pipe("a\nb\n", "produce jobs", 0, "")
+	u.giveUp(0, 1)
+	var runs sync.WaitGroup
+	for range 4 {
+		runs.Go(func() { u.run(redriveAll, 0, "") })
+	}
+	runs.Wait()
+	u.prints("consume jobs", "a\nb\na\nb\n")
+	u.run("group reset w.redrive --all-topics --to-earliest --yes", 0, "")
+	u.run(redriveAll, 0, "Sent 2 records back.")
+}
+
+func TestRedriveTakesALongerSessionIfItMust(t *testing.T) {
+	u, _ := newUser(t, quiretest.WithTopic("jobs", 1), quiretest.WithTopic("dlq", 1),
+		quiretest.With("group.min.session.timeout.ms", "10000"))
+	u.pipe("a", "produce jobs", 0, "")
 	u.giveUp(0)
-	u.run(redriveAll, 1, "Sent 0 records...in another partition")
+	u.run(redriveAll, 0, "Sent 1 record back.")
 }
 
 func TestRedriveSendsAJobThatIsDueLater(t *testing.T) {

@@ -66,6 +66,19 @@ func (w *Writer) Place(ctx context.Context, r *kgo.Record) (Placement, error) {
 	return Placement{slices.Clone(partitions), cmp.Or(w.placer.named, w.placer.guess, partitioner.Murmur2)}, err
 }
 
+// HasOnlyIn reports whether a sample of the topic shows a partitioner by which no other partition can have a key.
+func (w *Writer) HasOnlyIn(ctx context.Context, key []byte, partition int32) (bool, error) {
+	p := &w.placer
+	if p.topic.partitions == 1 {
+		return true, nil
+	}
+	if err := p.sample(ctx); err != nil {
+		return false, err
+	}
+	chosen, certain := p.byRule(key)
+	return certain && chosen == int(partition), nil
+}
+
 // only returns a list that is valid until the next call.
 func (p *placer) only(partition int) []int32 {
 	p.chosen[0] = int32(partition)
@@ -82,10 +95,8 @@ func (p *placer) place(ctx context.Context, r *kgo.Record) ([]int32, error) {
 	case p.named != nil:
 		return p.only(p.named.Partition(r.Key, n)), nil
 	}
-	if p.index == nil {
-		if err := p.sample(ctx); err != nil {
-			return nil, err
-		}
+	if err := p.sample(ctx); err != nil {
+		return nil, err
 	}
 	if partition, certain := p.byRule(r.Key); certain {
 		return p.only(partition), nil
@@ -164,8 +175,11 @@ func (p *placer) adopt(x *index) {
 	}
 }
 
-// sample reads a few records of the topic. It fails only if ctx ends.
+// sample reads a few records of the topic, once. It fails only if ctx ends.
 func (p *placer) sample(ctx context.Context) error {
+	if p.index != nil {
+		return nil
+	}
 	x := newIndex(p.topic.partitions, defaultSearchKeys)
 	x.complete = len(p.topic.led) == p.topic.partitions
 	limited, cancel := context.WithTimeout(ctx, sampleTimeout)

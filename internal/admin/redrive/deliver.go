@@ -2,11 +2,10 @@ package redrive
 
 import (
 	"context"
-	"errors"
 	"slices"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/client/logs"
@@ -24,6 +23,8 @@ type target struct {
 	policyUnseen bool
 	counted      int64 // of the records that it has written, in the report
 }
+
+func (t *target) has(partition int32) bool { return int(partition) < t.Partitions() }
 
 // target returns nil for a topic that does not exist.
 func (w *walk) target(ctx context.Context, topic string) (*target, error) {
@@ -58,72 +59,65 @@ type delivery struct {
 func (d *delivery) deliver(ctx context.Context) error {
 	letters := slices.DeleteFunc(slices.Clone(d.letters), func(l *letter) bool { return l.repeats })
 	slices.SortFunc(letters, compareLetters)
-	for len(letters) > 0 {
-		n := 1
-		for n < len(letters) && letters[n].source() == letters[0].source() {
-			n++
-		}
-		if err := d.deliverTo(ctx, letters[0].source(), letters[:n]); err != nil {
+	for ofTopic := range runsOf(letters, func(l *letter) string { return l.Topic }) {
+		t, err := d.target(ctx, ofTopic[0].Topic)
+		if err != nil {
 			return err
 		}
-		letters = letters[n:]
+		searchKeys := sync.OnceValue(func() error { return findLater(ctx, d.logs, t, ofTopic) })
+		for ofPartition := range runsOf(ofTopic, (*letter).source) {
+			p := &parcel{delivery: d, target: t, partition: ofPartition[0].source(), searchKeys: searchKeys}
+			if err := p.send(ctx, ofPartition); err != nil {
+				return err
+			}
+		}
 	}
 	return nil
-}
-
-func (d *delivery) deliverTo(ctx context.Context, partition client.TopicPartition, letters []*letter) error {
-	t, err := d.target(ctx, partition.Topic)
-	if err != nil {
-		return err
-	}
-	if t == nil || int(partition.Partition) >= t.Partitions() {
-		for _, l := range letters {
-			l.gone, l.held = true, true
-		}
-		return nil
-	}
-	p := &parcel{delivery: d, target: t, partition: partition}
-	if d.resumes {
-		if p.sent, err = findSent(ctx, d.logs, partition, d.attempt); err != nil {
-			return err
-		}
-	}
-	s := search{logs: d.logs, letters: letters}
-	s.visit = func(l *letter, r logs.Record, why absence) error { return p.take(ctx, s.letters, r, why) }
-	err = s.run(ctx)
-	if err == nil {
-		err = t.Flush(ctx)
-	}
-	if written := t.Result().Written; d.sends {
-		d.report.Sent, t.counted = d.report.Sent+written-t.counted, written
-	}
-	return err
 }
 
 // A parcel is the part of a delivery that goes to one partition.
 type parcel struct {
 	*delivery
-	target    *target
-	partition client.TopicPartition
-	sent      sentRecords // by an interrupted attempt
-	later     map[int64]Reason
-	started   bool
+	target     *target
+	partition  client.TopicPartition
+	sent       sentRecords  // by an interrupted attempt
+	searchKeys func() error // runs findLater once for the topic's letters
+	started    bool
 }
 
-// take decides on the first of the letters that are left. keeps I6 and I7
-func (p *parcel) take(ctx context.Context, left []*letter, r logs.Record, why absence) (err error) {
-	l, t := left[0], p.target
-	if why != present || !l.standsFor(r.Record, t.futureMs) {
-		return p.takeCopy(ctx, l, why)
+func (p *parcel) send(ctx context.Context, letters []*letter) (err error) {
+	t := p.target
+	if t == nil || !t.has(p.partition.Partition) {
+		for _, l := range letters {
+			l.gone, l.held = true, true
+		}
+		return nil
 	}
-	if r.Key != nil && (t.Compacted() || t.policyUnseen) && p.later == nil {
-		if p.later, err = findLater(ctx, p.logs, p.partition, left); err != nil {
+	if p.resumes {
+		if p.sent, err = findSent(ctx, p.logs, p.partition, p.attempt); err != nil {
 			return err
 		}
 	}
-	later := p.later[l.Offset]
-	if later == "" && r.Key != nil && t.Compacted() {
-		if later, err = p.checkPlace(ctx, r.Key); err != nil {
+	s := search{logs: p.logs, letters: letters}
+	s.visit = func(l *letter, r logs.Record, why absence) error { return p.take(ctx, l, r, why) }
+	err = s.run(ctx)
+	if err == nil {
+		err = t.Flush(ctx)
+	}
+	if written := t.Result().Written; p.sends {
+		p.report.Sent, t.counted = p.report.Sent+written-t.counted, written
+	}
+	return err
+}
+
+// take decides on a letter. keeps I6 and I7
+func (p *parcel) take(ctx context.Context, l *letter, r logs.Record, why absence) error {
+	t := p.target
+	if why != present || !l.standsFor(r.Record, t.futureMs) {
+		return p.takeCopy(ctx, l, why)
+	}
+	if r.Key != nil && (t.Compacted() || t.policyUnseen) {
+		if err := p.searchKeys(); err != nil {
 			return err
 		}
 	}
@@ -134,23 +128,14 @@ func (p *parcel) take(ctx context.Context, left []*letter, r logs.Record, why ab
 		l.leaveOut(Undecided)
 	case p.sent.take(r.Record):
 		l.leaveOut(SentBefore)
-	case later != "" && t.policyUnseen:
+	case l.later != "" && t.policyUnseen:
 		l.leaveOut(PolicyUnseen)
-	case later != "":
-		l.leaveOut(later)
+	case l.later != "":
+		l.leaveOut(l.later)
 	default:
 		return p.write(ctx, l, r.Record, r.Codec)
 	}
 	return nil
-}
-
-// checkPlace returns Moved unless a key belongs only in the parcel's partition. It may not, once the topic has gained partitions.
-func (p *parcel) checkPlace(ctx context.Context, key []byte) (Reason, error) {
-	place, err := p.target.Place(ctx, &kgo.Record{Topic: p.partition.Topic, Key: key}) // a tombstone gets all places of its key
-	if errors.Is(err, writer.ErrPlaceUnknown) || (err == nil && !slices.Equal(place.Partitions, []int32{p.partition.Partition})) {
-		return Moved, nil
-	}
-	return "", err
 }
 
 // takeCopy decides on a letter whose original is gone. keeps I5

@@ -9,10 +9,12 @@
 //	I5  a dead letter's own copy is sent only on request, never for a gap in the log, which an erasure may have left, and never to a
 //	    compacted topic, which may have forgotten a later tombstone
 //	I6  a record of a transaction is sent only once that is committed. A dead letter's own copy does not show its transaction
-//	I7  a record is not sent to a compacted topic that has a later record of its key, unless that is aborted, or that has the key
-//	    in another partition
+//	I7  a record is not sent to a compacted topic that has a later record of its key, unless that is aborted. A record in another
+//	    partition is later unless its timestamp is older, and in any case if the key has moved there from the original's partition
 //	I8  before a step writes, the progress names the producer id with which it does. The next run after an interruption finds the
-//	    records of that producer, and continues its sequence. So no later run sends a dead letter again. Nothing fences a concurrent run
+//	    records of that producer, and continues its sequence. So no later run sends a dead letter again
+//	I9  a run that sends reads and commits the progress as the only member of its group. One that has lost the membership begins no
+//	    step. What it still writes of its last step has the sequence numbers of I8, of which a leader takes each only once
 //
 // Dead letters are never deleted here, and those of other groups in the same topic are passed over.
 package redrive

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"math"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -23,7 +24,8 @@ type letter struct {
 	index     int   // in its step
 	copied    record.Record
 	timestamp int64
-	repeats   bool // an earlier one has the same origin
+	repeats   bool   // an earlier one has the same origin
+	later     Reason // Superseded if its key has a later record, or Undecided if that may still be aborted
 
 	// These say what has become of it.
 	gone, canSendCopy bool
@@ -55,6 +57,20 @@ func (l *letter) standsFor(r *record.Record, futureMs int64) bool {
 
 func compareLetters(a, b *letter) int {
 	return cmp.Or(client.ComparePartitions(a.source(), b.source()), cmp.Compare(a.Offset, b.Offset))
+}
+
+// runsOf yields the stretches of neighbouring letters that have a property in common.
+func runsOf[T comparable](letters []*letter, property func(*letter) T) iter.Seq[[]*letter] {
+	return func(yield func([]*letter) bool) {
+		for from, end := 0, 0; from < len(letters); from = end {
+			for end < len(letters) && property(letters[end]) == property(letters[from]) {
+				end++
+			}
+			if !yield(letters[from:end]) {
+				return
+			}
+		}
+	}
 }
 
 // An absence says why the log has no record at an offset.

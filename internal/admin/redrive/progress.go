@@ -150,7 +150,7 @@ func (w *walk) commit(ctx context.Context, partition client.TopicPartition, p pr
 	group, committed := deadletter.ProgressGroup(w.Group), client.CommittedOffset{TopicPartition: partition}
 	committed.Offset, committed.Metadata = p.format()
 	err := client.Retry{}.Do(ctx, func() error {
-		err := w.Admin.CommitWithMetadata(ctx, group, []client.CommittedOffset{committed})
+		err := w.fence.commit(ctx, committed)
 		if client.Is(err, kerr.NotCoordinator, kerr.CoordinatorNotAvailable, kerr.CoordinatorLoadInProgress) {
 			return client.Transient(err)
 		}

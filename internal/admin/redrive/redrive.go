@@ -62,9 +62,10 @@ func (r Redrive) Plan(ctx context.Context) (Report, error) {
 }
 
 // Send sends the dead letters back that lie between the present progress and the Ends of a plan. keeps I2
+// It waits a few seconds for another run to end, and then fails with ErrOtherRun.
 func (r Redrive) Send(ctx context.Context, ends map[int32]int64) (Report, error) {
 	w := r.newWalk(true)
-	err := w.run(ctx, ends)
+	err := w.alone(ctx, func(ctx context.Context) error { return w.run(ctx, ends) })
 	return w.report, err
 }
 
@@ -72,6 +73,7 @@ func (r Redrive) Send(ctx context.Context, ends map[int32]int64) (Report, error)
 type walk struct {
 	Redrive
 	sends      bool
+	fence      *fence // nil unless it sends
 	logs       *logs.Reader
 	targets    map[string]*target
 	letters    []*letter // of the present step, in the order of their positions
@@ -129,7 +131,7 @@ func (w *walk) runPartition(ctx context.Context, partition client.TopicPartition
 	resumed := p.pending.stretch
 	if resumed != (stretch{}) {
 		if w.Only != nil && resumed != wanted {
-			return fmt.Errorf("another run was interrupted or is under way: first send all dead letters of group %s back", w.Group)
+			return fmt.Errorf("another run was interrupted: first send all dead letters of group %s back", w.Group)
 		}
 		if _, err := w.step(ctx, partition, &p, stretch{max(resumed.from, start), resumed.end}); err != nil {
 			return err

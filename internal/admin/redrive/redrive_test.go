@@ -2,6 +2,7 @@ package redrive
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,8 @@ import (
 	"reflect"
 	"slices"
 	"strconv"
+	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -32,6 +35,11 @@ type fakeCluster struct {
 	compacted bool
 	refused   map[int64]bool // jobs
 	producers int64
+
+	mu      sync.Mutex
+	delay   func() time.Duration // of a request, unless it is nil
+	member  string               // of the progress group
+	expires time.Time            // its session
 }
 
 type fakeLog struct {
@@ -62,8 +70,16 @@ func (c *fakeCluster) fails() error {
 	return errInterrupted
 }
 
-func (c *fakeCluster) request(_ context.Context, _ string, req kmsg.Request) (kmsg.Response, error) {
-	if err := c.fails(); err != nil {
+func (c *fakeCluster) request(ctx context.Context, _ string, req kmsg.Request) (kmsg.Response, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.delay != nil {
+		delay := c.delay()
+		c.mu.Unlock()
+		time.Sleep(delay)
+		c.mu.Lock()
+	}
+	if err := cmp.Or(ctx.Err(), c.fails()); err != nil {
 		return nil, err
 	}
 	if routed, ok := req.(*client.BrokerRequest); ok {
@@ -97,7 +113,26 @@ func (c *fakeCluster) answer(req kmsg.Request) kmsg.Response {
 		t := kmsg.OffsetFetchResponseGroupTopic{Topic: "dlq", Partitions: []kmsg.OffsetFetchResponseGroupTopicPartition{c.progress}}
 		g := kmsg.OffsetFetchResponseGroup{Group: r.Groups[0].Group, Topics: []kmsg.OffsetFetchResponseGroupTopic{t}}
 		return &kmsg.OffsetFetchResponse{Groups: []kmsg.OffsetFetchResponseGroup{g}}
+	case *kmsg.JoinGroupRequest:
+		if !c.admits(r.Protocols[0].Name) && time.Now().Before(c.expires) {
+			return &kmsg.JoinGroupResponse{ErrorCode: kerr.InconsistentGroupProtocol.Code}
+		}
+		c.member, c.expires = r.Protocols[0].Name, time.Now().Add(shortSession)
+		return &kmsg.JoinGroupResponse{MemberID: c.member}
+	case *kmsg.SyncGroupRequest:
+		return &kmsg.SyncGroupResponse{ErrorCode: c.hear(r.MemberID)}
+	case *kmsg.HeartbeatRequest:
+		return &kmsg.HeartbeatResponse{ErrorCode: c.hear(r.MemberID)}
+	case *kmsg.LeaveGroupRequest:
+		if c.admits(r.Members[0].MemberID) {
+			c.expires = time.Time{}
+		}
+		return &kmsg.LeaveGroupResponse{}
 	case *kmsg.OffsetCommitRequest:
+		if r.Generation >= 0 && !c.admits(r.MemberID) {
+			refused := []kmsg.OffsetCommitResponseTopicPartition{{ErrorCode: kerr.UnknownMemberID.Code}}
+			return &kmsg.OffsetCommitResponse{Topics: []kmsg.OffsetCommitResponseTopic{{Partitions: refused}}}
+		}
 		c.progress.Offset, c.progress.Metadata = r.Topics[0].Partitions[0].Offset, r.Topics[0].Partitions[0].Metadata
 		return &kmsg.OffsetCommitResponse{}
 	case *kmsg.FetchRequest:
@@ -106,6 +141,19 @@ func (c *fakeCluster) answer(req kmsg.Request) kmsg.Response {
 	}
 	code := c.produce(bytes.Clone(req.(*kmsg.ProduceRequest).Topics[0].Partitions[0].Records))
 	return &kmsg.ProduceResponse{Topics: []kmsg.ProduceResponseTopic{{Partitions: []kmsg.ProduceResponseTopicPartition{{ErrorCode: code}}}}}
+}
+
+func (c *fakeCluster) admits(member string) bool {
+	return member == c.member && time.Now().Before(c.expires)
+}
+
+// hear renews the session of the member.
+func (c *fakeCluster) hear(member string) (code int16) {
+	if !c.admits(member) {
+		return kerr.UnknownMemberID.Code
+	}
+	c.expires = time.Now().Add(shortSession)
+	return 0
 }
 
 func (c *fakeCluster) produce(b record.Batch) (code int16) {
@@ -243,6 +291,43 @@ func TestEachDeadLetterThatIsDueIsSentOnce(t *testing.T) {
 				if again := must.Get(r.Plan(t.Context())); !again.IsEmpty() || *c.progress.Metadata != "" {
 					t.Errorf("after the runs, the plan is %+v", again)
 				}
+				tally.Add(seen)
+			})
+		})
+	}
+}
+
+// A request can take longer than a session, so a run also loses its membership in the middle of a step.
+func TestRunsAtTheSameTimeSendEachDeadLetterOnce(t *testing.T) {
+	const waited, expelled = "a run that has waited in vain", "a run that has lost its membership"
+	tally := seeds.NewTally(t, seeds.Bounds{waited: seeds.AtLeast(0.1), expelled: seeds.AtLeast(0.1)})
+	for _, seed := range (seeds.Plan{Default: 100, CI: 500, Long: 5000}).List() {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c, failed := newFakeCluster(rand.New(rand.NewPCG(seed, 0)))
+				r := Redrive{Admin: client.CoordinatorAdmin(c.request), Group: "g", Topic: "dlq"}
+				plan := must.Get(r.Plan(t.Context()))
+				slowness := []time.Duration{10 * time.Millisecond, time.Second}[seed%2]
+				c.failOneIn, c.delay = int(seed/2%2)*100, func() time.Duration {
+					if c.IntN(30) == 0 {
+						return 8*slowness + time.Duration(c.Int64N(int64(slowness)))
+					}
+					return time.Duration(c.Int64N(int64(slowness)))
+				}
+				var runs sync.WaitGroup
+				errs := make([]error, 3)
+				for i := range errs {
+					runs.Go(func() { _, errs[i] = r.Send(t.Context(), plan.Ends) })
+				}
+				runs.Wait()
+				if slices.Contains(errs, nil) {
+					checkSent(t, c, failed, false)
+				}
+				all := fmt.Sprint(errs)
+				seen := map[string]bool{waited: strings.Contains(all, "under way"), expelled: strings.Contains(all, "no longer the member")}
+				c.delay = nil
+				sendAll(t, r, plan, map[string]bool{})
+				checkSent(t, c, failed, false)
 				tally.Add(seen)
 			})
 		})

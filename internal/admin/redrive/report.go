@@ -52,7 +52,6 @@ const (
 	SentBefore   Reason = "sentBefore"
 	Undecided    Reason = "undecided"
 	PolicyUnseen Reason = "policyUnseen"
-	Moved        Reason = "moved"
 	Refused      Reason = "refused"
 )
 
@@ -62,7 +61,6 @@ var causes = map[Reason]string{
 	SentBefore:   "that an interrupted run has already sent",
 	Undecided:    "whose record, or a later one of its key, waits for an open transaction",
 	PolicyUnseen: "whose key may have a later record, in a topic whose cleanup.policy you cannot see without DescribeConfigs",
-	Moved:        "whose key may have a later record in another partition of its compacted topic",
 	Refused:      "whose record the topic refuses",
 }
 

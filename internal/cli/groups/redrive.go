@@ -24,7 +24,7 @@ const groupRedriveAbout = `Sends the dead letters of a share group back to their
 It first says how many there are, which it leaves out, and which other groups will get the records again. Then it asks.
 It leaves out a record whose transaction was aborted, or whose key has a later record in a compacted topic.
 The dead letters stay in their topic. The consumer group GROUP.redrive remembers which have been sent, so no later run repeats one.
-Two runs at the same time can both send a dead letter.
+Only one run sends at a time. Another waits about ten seconds for it, and then fails.
 One that cannot be sent now blocks no other, and stays available for a later run, unless you add --skip.
 It needs DescribeConfigs on the group, Read on GROUP.redrive and on both topics, and Write and DescribeConfigs on the original topic.
 Exit code: 0 success, 1 failed or a record that is still there could not be sent, 2 usage error.`

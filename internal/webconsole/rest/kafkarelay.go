@@ -23,7 +23,10 @@ type kafkaMessage struct {
 }
 
 // relayedKeys are the APIs that a route may send to another broker.
-var relayedKeys = []kmsg.Key{kmsg.Fetch, kmsg.Produce, kmsg.ListOffsets, kmsg.OffsetFetch, kmsg.OffsetCommit}
+var relayedKeys = []kmsg.Key{
+	kmsg.Fetch, kmsg.Produce, kmsg.ListOffsets, kmsg.OffsetFetch, kmsg.OffsetCommit,
+	kmsg.JoinGroup, kmsg.SyncGroup, kmsg.Heartbeat, kmsg.LeaveGroup,
+}
 
 // withKafkaRelay is for a route that uses clusterAdmin. The other brokers get the same route with Local set, and a kafkaMessage as
 // its body. So they serve that with the caller's ACLs and quotas.
@@ -72,6 +75,14 @@ func (c *call) route(ctx context.Context, req kmsg.Request) (kmsg.Response, erro
 	case *kmsg.OffsetFetchRequest:
 		broker, err = c.coordinatorOf(r.Groups[0].Group)
 	case *kmsg.OffsetCommitRequest:
+		broker, err = c.coordinatorOf(r.Group)
+	case *kmsg.JoinGroupRequest:
+		broker, err = c.coordinatorOf(r.Group)
+	case *kmsg.SyncGroupRequest:
+		broker, err = c.coordinatorOf(r.Group)
+	case *kmsg.HeartbeatRequest:
+		broker, err = c.coordinatorOf(r.Group)
+	case *kmsg.LeaveGroupRequest:
 		broker, err = c.coordinatorOf(r.Group)
 	case *kmsg.DescribeConfigsRequest, *kmsg.InitProducerIDRequest:
 		broker = c.node.ID

@@ -105,6 +105,9 @@ func withStatus(err error) error {
 	if refusal, ok := errors.AsType[*kerr.Error](err); ok {
 		return kafkaError(refusal.Code, new(err.Error()))
 	}
+	if errors.Is(err, redrive.ErrOtherRun) {
+		return conflict("%v", err)
+	}
 	if errors.Is(err, writer.ErrStalled) {
 		return unavailable("%v", err)
 	}
