@@ -144,7 +144,9 @@ func TestRedriveLooksForLaterRecordsInEveryPartition(t *testing.T) {
 	home := ""
 	for n := 0; len(keys) < 4 || home == ""; n++ {
 		key := fmt.Append(nil, "k", n)
-		isNear := func(p *partitioner.Partitioner) bool { return slices.Contains([]int{0, 7}, p.Partition(key, partitions)) }
+		isNear := func(p *partitioner.Partitioner) bool {
+			return slices.Contains([]int{0, 7}, p.Partition(key, partitions))
+		}
 		if partitioner.CRC32.Partition(key, partitions) == 0 {
 			home = string(key)
 		} else if !slices.ContainsFunc(partitioner.All, isNear) {

@@ -16,9 +16,9 @@ import (
 
 // A Redaction drops or replaces fields of values that are JSON, or that name a schema. It is not safe for concurrent use. keeps I6
 type Redaction struct {
-	edits  []*edit
-	names  *fieldNames
-	survey FieldSurvey
+	edits   []*edit
+	renames *renames
+	survey  FieldSurvey
 }
 
 // An edit drops or replaces what a path leads to. Like the path of a Filter, it goes into every item of an array.
@@ -31,6 +31,45 @@ type edit struct {
 	avroValues map[avroField]any // the replacement, by the type and the default of a field
 }
 
+// A trail is how far a walk through a value has followed the path of an edit. Where an object lacks a step's name, the walk also
+// follows the names that differ from it only in case, to refuse the value if the path ends there.
+type trail struct {
+	*edit
+	steps     int
+	otherCase []string // the path as the value writes it; nil while that is the edit's own
+}
+
+func (t trail) rest() []string { return t.path[t.steps:] }
+func (t trail) isAtEnd() bool  { return t.steps == len(t.path) }
+
+// follow takes one step for each name.
+func (t trail) follow(names ...string) trail {
+	if !slices.Equal(names, t.rest()[:len(names)]) {
+		path := t.path
+		if t.otherCase != nil {
+			path = t.otherCase
+		}
+		t.otherCase = slices.Concat(path[:t.steps], names, path[t.steps+len(names):])
+	}
+	t.steps += len(names)
+	return t
+}
+
+// reach reports whether the end of a trail is the edit's field. A field in another case may be meant too, or may be another one.
+// So that is an error, unless an edit of its own says what becomes of it.
+func (x *Redaction) reach(end trail) (isField bool, _ error) {
+	if end.otherCase == nil {
+		end.matched = true
+		return true, nil
+	}
+	covers := func(e *edit) bool { return slices.Equal(e.path, end.otherCase[:min(len(e.path), len(end.otherCase))]) }
+	if slices.ContainsFunc(x.edits, covers) {
+		return false, nil
+	}
+	return false, fmt.Errorf("it has no field %s, but %s in another letter case: name that one instead, or name both",
+		pathText(end.path), pathText(end.otherCase))
+}
+
 var (
 	// ErrUnreadable marks a value whose fields are not known, so that none can be removed.
 	ErrUnreadable = errors.New("the value cannot be decoded")
@@ -40,7 +79,7 @@ var (
 
 // ParseRedaction reads the fields to drop, and replacements of the form FIELD=VALUE. It returns nil if there are none.
 func ParseRedaction(drops, sets []string) (*Redaction, error) {
-	x := &Redaction{names: newFieldNames()}
+	x := &Redaction{renames: newRenames()}
 	for i, text := range slices.Concat(drops, sets) {
 		m, isDrop := editPattern().FindStringSubmatch(text), i < len(drops)
 		switch {
@@ -54,7 +93,7 @@ func ParseRedaction(drops, sets []string) (*Redaction, error) {
 			return nil, fmt.Errorf("%.60q names no field", text)
 		}
 		for _, other := range x.edits {
-			if n := min(len(e.path), len(other.path)); slices.EqualFunc(e.path[:n], other.path[:n], x.names.same) {
+			if n := min(len(e.path), len(other.path)); slices.Equal(e.path[:n], other.path[:n]) {
 				return nil, fmt.Errorf("the fields %s and %s overlap: give only one of them", pathText(other.path), pathText(e.path))
 			}
 		}
@@ -93,13 +132,13 @@ func (x *Redaction) Apply(ctx context.Context, r *Registry, f Field) ([]byte, er
 		if _, err := decodeJSON(f.Data); err != nil {
 			return nil, fmt.Errorf("%w: it is not JSON, and names no schema", ErrUnreadable)
 		}
-		return x.editJSON(f.Data)
+		return x.editJSON(f.Data, jsonType{})
 	}
 	s, err := r.schema(ctx, ref)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrUnreadable, err)
 	}
-	if err := x.names.learn(ctx, r, ref, s.codec, f); err != nil {
+	if err := x.renames.learn(ctx, r, ref, s.codec, f); err != nil {
 		return nil, err
 	}
 	edited, err := x.editPayload(s.codec, payload)
@@ -128,7 +167,15 @@ func (x *Redaction) editPayload(c codec, payload []byte) ([]byte, error) {
 	if err != nil {
 		return nil, errNotBySchema
 	}
-	edited, err := x.editJSON(text)
+	var t jsonType
+	if s, isProtobuf := c.(*protobufSchema); isProtobuf {
+		root, err := s.target(message)
+		if err != nil {
+			return nil, errNotBySchema
+		}
+		t = jsonType{root.descriptor, s.types}
+	}
+	edited, err := x.editJSON(text, t)
 	if err != nil {
 		return nil, err
 	}
@@ -147,70 +194,11 @@ func (x *Redaction) surveyNames(text func() []byte) {
 	if x.survey.Records >= suggestFromRecords || x.Unmatched() == "" {
 		return
 	}
-	f := &Filter{ignoreCase: true}
+	f := &Filter{}
 	for _, e := range x.edits {
 		f.conditions = append(f.conditions, condition{path: e.path})
 	}
 	f.Survey(&x.survey, text())
-}
-
-func (x *Redaction) editJSON(text []byte) (_ []byte, err error) {
-	x.surveyNames(func() []byte { return text })
-	for _, e := range x.edits {
-		if text, err = x.appendEdited(make([]byte, 0, len(text)), gjson.ParseBytes(text), e, e.path, 0); err != nil {
-			return nil, err
-		}
-	}
-	return text, nil
-}
-
-// appendEdited appends v with an edit applied at the rest of its path. Everything else keeps its text, so no number is rounded.
-func (x *Redaction) appendEdited(dst []byte, v gjson.Result, e *edit, path []string, arrays int) (_ []byte, err error) {
-	switch {
-	case v.IsArray() && arrays == surveyDepthMax:
-		return nil, fmt.Errorf("%w: its arrays nest too deeply", ErrUnreadable)
-	case v.IsArray():
-		dst = append(dst, '[')
-		for _, item := range v.ForEach {
-			if dst, err = x.appendEdited(appendComma(dst), item, e, path, arrays+1); err != nil {
-				return nil, err
-			}
-		}
-		return append(dst, ']'), nil
-	case !v.IsObject():
-		return append(dst, v.Raw...), e.checkScalar(v.Str)
-	}
-	dst = append(dst, '{')
-	for name, member := range v.ForEach { // a name may be repeated
-		steps := x.stepsOf(name.Str, path)
-		isOnPath, isField := steps > 0, steps == len(path)
-		if e.matched = e.matched || isField; isField && e.drops {
-			continue
-		}
-		dst = append(append(appendComma(dst), name.Raw...), ':')
-		switch {
-		case isField:
-			dst = append(dst, e.replacement(member.Type == gjson.String)...)
-		case !isOnPath:
-			dst = append(dst, member.Raw...)
-		default:
-			if dst, err = x.appendEdited(dst, member, e, path[steps:], arrays); err != nil {
-				return nil, err
-			}
-		}
-	}
-	return append(dst, '}'), nil
-}
-
-// stepsOf returns how many steps at the start of a path a member's name stands for. A flattened object has names such as a.b.
-func (x *Redaction) stepsOf(name string, path []string) int {
-	if x.names.same(name, path[0]) {
-		return 1
-	}
-	if steps := strings.Count(name, ".") + 1; steps <= len(path) && strings.EqualFold(name, strings.Join(path[:steps], ".")) {
-		return steps
-	}
-	return 0
 }
 
 // checkScalar refuses a text on the way to the field that is itself a JSON object or array, and so may hide the field.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -46,7 +47,17 @@ func TestRedaction(t *testing.T) {
 			`{"a":[{"c":1.10},[{}],3],"b":12345678901234567890}`},
 		{"", `"x.y" a=0 b=0 c=null d=x e={"f":1} absent=1`, `{"x.y":"SECRET","a":"SECRET","b":7,"c":"SECRET","d":7,"e":[]}`,
 			`{"a":"0","b":0,"c":null,"d":"x","e":{"f":1}}`},
-		{"", "c.mail", `{"C":{"Mail":"SECRET","mails":1}}`, `{"C":{"mails":1}}`},
+		{"", "id", `{"ID":1,"id":"SECRET"}`, `{"ID":1}`},
+		{"", "c.mail", `{"C":{"Mail":"SECRET","mails":1}}`, "no field c.mail, but C.Mail in another letter case"},
+		{"", "c.mail", `{"c.Mail":"SECRET"}`, "no field c.mail, but c.Mail"},
+		{"", "c.mail", `{"c":[{"mail":"SECRET"},{"MAIL":"SECRET"}]}`, "no field c.mail, but c.MAIL"},
+		{"", "c.mail", `{"C":{"town":1}}`, `{"C":{"town":1}}`},
+		{"", "c.mail C=0", `{"C":{"mail":"SECRET"}}`, `{"C":0}`},
+		{"", "mail Mail", `[{"mail":"SECRET"},{"Mail":"SECRET"}]`, `[{},{}]`},
+		{"avro", "Nick", avro, "no field Nick, but nick"},
+		{"avro", "tags.Mail", avro, "no field tags.Mail, but tags.mail"},
+		{"avro", "tags.a", `{"n":1,"name":"","cards":[],"tags":{"a":"SECRET","A":"b"}}`, `"tags":{"A":"b"}`},
+		{"proto", "Cards.no", `{"cards":[{"no":"SECRET"}]}`, "no field Cards.no, but cards.no"},
 		{"", "a.b.c", `{"a.b":{"c":"SECRET","d":1},"a.b.c":"SECRET","a.c":2}`, `{"a.b":{"d":1},"a.c":2}`},
 		{"", "a", `SECRET`, "it is not JSON"},
 		{"", "a", `{"a":"SECRET"`, "it is not JSON"},
@@ -93,7 +104,7 @@ func TestRedactionFindsAFieldByEachOfItsNames(t *testing.T) {
 			encoder := must.Get(f.client.Encoder(t.Context(), "people-value", ""))
 			values = append(values, must.Get(encoder.Encode([]byte(`{"id":"KEPT","`+names[i]+`":"SECRET"}`))))
 		}
-		for _, name := range append(names, "MAIL") {
+		for _, name := range names {
 			for i, value := range values {
 				got, err := redaction(name).Apply(t.Context(), f.client, Field{Data: value})
 				if err != nil || bytes.Contains(got, []byte("SECRET")) || !bytes.Contains(got, []byte("KEPT")) {
@@ -101,6 +112,59 @@ func TestRedactionFindsAFieldByEachOfItsNames(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+// The buyer's mail becomes its contact. The seller has both fields, and the type of a buyer is renamed too where Avro allows that.
+func TestARenamingAppliesOnlyToItsOwnType(t *testing.T) {
+	avro := func(buyer, field string) string {
+		return `{"type":"record","name":"O","fields":[
+			{"name":"buyers","type":{"type":"map","values":{"type":"record",` + buyer + `,"fields":[{"type":"string",` + field + `}]}}},
+			{"name":"seller","type":{"type":"record","name":"S","fields":[
+				{"name":"mail","type":"string"},{"name":"contact","type":"string"}]}}]}`
+	}
+	proto := func(name string) string {
+		return `syntax = "proto3"; message O { map<string, B> buyers = 1; S seller = 2; }
+			message B { string ` + name + ` = 1; } message S { string mail = 1; string contact = 2; }`
+	}
+	for format, versions := range map[sr.SchemaType][]string{
+		sr.TypeAvro: {
+			avro(`"name":"old.B"`, `"name":"mail"`), avro(`"name":"new.Buyer","aliases":["B"]`, `"name":"contact","aliases":["mail"]`),
+		},
+		sr.TypeProtobuf: {proto("mail"), proto("contact")},
+	} {
+		f, values := newFake(t), [][]byte{}
+		for i, name := range []string{"mail", "contact"} {
+			f.register("orders-value", format, versions[i])
+			text := `{"buyers":{"a":{"` + name + `":"<buyer>"}},"seller":{"mail":"<mail>","contact":"<contact>"}}`
+			values = append(values, must.Get(must.Get(f.client.Encoder(t.Context(), "orders-value", "")).Encode([]byte(text))))
+		}
+		for edit, removed := range map[string]string{
+			"buyers.a.mail=x": "<buyer>", "buyers.a.contact=x": "<buyer>", "seller.mail=x": "<mail>", "seller.contact=x": "<contact>",
+		} {
+			for i, value := range values {
+				got := must.Get(redaction(edit).Apply(t.Context(), f.client, Field{Data: value}))
+				for _, text := range []string{"<buyer>", "<mail>", "<contact>"} {
+					if bytes.Contains(got, []byte(text)) == (text == removed) {
+						t.Errorf("version %d of %v with %s is %q", i+1, format, edit, got)
+					}
+				}
+			}
+		}
+	}
+}
+
+func TestRedactionKnowsTheFieldsOfAProtobufMessage(t *testing.T) {
+	const schema = `syntax = "proto3"; import "google/protobuf/any.proto";
+		message P { optional string id = 1; string iD = 2; google.protobuf.Any extra = 3; } message E { string %s = 1; }`
+	f := newFake(t)
+	f.register("people-value", sr.TypeProtobuf, fmt.Sprintf(schema, "mail"))
+	encoder := must.Get(f.client.Encoder(t.Context(), "people-value", ""))
+	value := must.Get(encoder.Encode([]byte(`{"iD":"KEPT","extra":{"@type":"type.googleapis.com/E","mail":"SECRET"}}`)))
+	f.register("people-value", sr.TypeProtobuf, fmt.Sprintf(schema, "contact"))
+	got, err := redaction("id extra.contact").Apply(t.Context(), f.client, Field{Data: value})
+	if err != nil || bytes.Contains(got, []byte("SECRET")) || !bytes.Contains(got, []byte("KEPT")) {
+		t.Errorf("got %q, %v", got, err)
 	}
 }
 

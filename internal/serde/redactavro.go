@@ -2,6 +2,8 @@ package serde
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/twmb/avro"
 )
@@ -20,7 +22,7 @@ func (x *Redaction) editAvro(s *avroSchema, payload []byte) ([]byte, error) {
 	}
 	x.surveyNames(func() []byte { return s.root.appendJSON(nil, v) })
 	for _, e := range x.edits {
-		if err := x.editAvroValue(s.root, v, e, e.path); err != nil {
+		if err := x.editAvroValue(s.root, v, trail{edit: e}); err != nil {
 			return nil, err
 		}
 	}
@@ -32,29 +34,29 @@ func (x *Redaction) editAvro(s *avroSchema, payload []byte) ([]byte, error) {
 }
 
 // editAvroValue applies an edit at the rest of its path, in place.
-func (x *Redaction) editAvroValue(t *avroType, v any, e *edit, path []string) error {
+func (x *Redaction) editAvroValue(t *avroType, v any, at trail) error {
 	switch v := v.(type) {
 	case string:
-		return e.checkScalar(v)
+		return at.checkScalar(v)
 	case []byte:
-		return e.checkScalar(string(v))
+		return at.checkScalar(string(v))
 	case []any:
 		for _, item := range v {
-			if err := x.editAvroValue(t.item, item, e, path); err != nil {
+			if err := x.editAvroValue(t.item, item, at); err != nil {
 				return err
 			}
 		}
 	case map[string]any:
-		return x.editAvroObject(t, v, e, path)
+		return x.editAvroObject(t, v, at)
 	}
 	return nil
 }
 
 // editAvroObject edits a union, a record or a map.
-func (x *Redaction) editAvroObject(t *avroType, members map[string]any, e *edit, path []string) (err error) {
+func (x *Redaction) editAvroObject(t *avroType, members map[string]any, at trail) (err error) {
 	for _, branch := range t.branches {
 		if v, chosen := members[branch.tag]; chosen {
-			return x.editAvroValue(branch, v, e, path)
+			return x.editAvroValue(branch, v, at)
 		}
 	}
 	fields := t.fields
@@ -63,24 +65,43 @@ func (x *Redaction) editAvroObject(t *avroType, members map[string]any, e *edit,
 			fields = append(fields, avroField{name: key, tag: key, typ: t.item})
 		}
 	}
+	wanted := at.rest()[0]
+	isWanted := func(f avroField) bool {
+		return f.name == wanted || (t.Kind == "record" && x.renames.callsAvro(t, f.name, wanted))
+	}
 	for _, f := range fields {
-		if !x.names.same(f.name, path[0]) {
+		var next trail
+		switch {
+		case isWanted(f):
+			next = at.follow(wanted)
+		case strings.EqualFold(f.name, wanted) && !slices.ContainsFunc(fields, isWanted):
+			next = at.follow(f.name)
+		default:
 			continue
 		}
-		e.matched = e.matched || len(path) == 1
-		switch {
-		case len(path) > 1:
-			err = x.editAvroValue(f.typ, members[f.tag], e, path[1:])
-		case e.drops && t.Kind == "map":
-			delete(members, f.tag)
-		default:
-			members[f.tag], err = e.avroReplacement(f)
+		if next.isAtEnd() {
+			err = x.editAvroField(t, members, f, next)
+		} else {
+			err = x.editAvroValue(f.typ, members[f.tag], next)
 		}
 		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// editAvroField edits the member of a record or a map at which a trail ends.
+func (x *Redaction) editAvroField(t *avroType, members map[string]any, f avroField, end trail) error {
+	isField, err := x.reach(end)
+	switch {
+	case !isField:
+	case end.drops && t.Kind == "map":
+		delete(members, f.tag)
+	default:
+		members[f.tag], err = end.avroReplacement(f)
+	}
+	return err
 }
 
 // avroReplacement returns the library's form of the new value of a field. It builds that once for each field.

@@ -12,39 +12,74 @@ import (
 // renamedVersionsMax bounds the versions of a subject that are searched for renamed fields.
 const renamedVersionsMax = 1000
 
-// fieldNames knows which names mean the same field: those that differ only in case, an Avro field's name and its aliases, and the
-// names that the versions of a Protobuf message give one number. It does not know where in a value a name was replaced.
-type fieldNames struct {
-	// sameAs leads from a name in lower case, or from the number of a Protobuf field, to another one of that field.
-	sameAs   map[string]string
+// renames knows the names that the versions of a type give one of its fields: an Avro field's name and its aliases, or the names
+// of a number in a Protobuf message. They say nothing about another type's field of the same name.
+type renames struct {
+	protobuf    map[protobufName]bool
+	avroRecords synonyms[string]
+	avroAliases map[avroAlias]bool
+	avroFields  synonyms[avroName] // made of the two above
+
 	schemas  map[schemaRef]bool
 	subjects map[string]bool
 }
 
-func newFieldNames() *fieldNames {
-	return &fieldNames{sameAs: map[string]string{}, schemas: map[schemaRef]bool{}, subjects: map[string]bool{}}
+type protobufName struct {
+	message protoreflect.FullName
+	number  protoreflect.FieldNumber
+	name    string
 }
 
-func (n *fieldNames) same(a, b string) bool {
-	return strings.EqualFold(a, b) || (len(n.sameAs) > 0 && n.last(a) == n.last(b))
+// An avroName has its record's name without the namespace, which Avro ignores when it matches the records of two versions.
+type avroName struct{ record, field string }
+
+type avroAlias struct {
+	avroName
+	alias string
 }
 
-// last returns the name that stands for all those of a field.
-func (n *fieldNames) last(name string) string {
-	for name = strings.ToLower(name); n.sameAs[name] != ""; {
-		name = n.sameAs[name]
+// synonyms leads from a name to another one with the same meaning.
+type synonyms[T comparable] map[T]T
+
+// last returns the name that stands for all those with one meaning.
+func (s synonyms[T]) last(name T) T {
+	for {
+		next, has := s[name]
+		if !has {
+			return name
+		}
+		name = next
 	}
-	return name
 }
 
-func (n *fieldNames) join(a, b string) {
-	if a, b = n.last(a), n.last(b); a != b {
-		n.sameAs[a] = b
+func (s synonyms[T]) join(a, b T) {
+	if a, b = s.last(a), s.last(b); a != b {
+		s[a] = b
 	}
 }
+
+func newRenames() *renames {
+	return &renames{
+		protobuf: map[protobufName]bool{}, avroRecords: synonyms[string]{}, avroAliases: map[avroAlias]bool{},
+		avroFields: synonyms[avroName]{}, schemas: map[schemaRef]bool{}, subjects: map[string]bool{},
+	}
+}
+
+// callsAvro reports whether some version of a record has a name for one of its fields.
+func (n *renames) callsAvro(t *avroType, field, name string) bool {
+	record := n.avroRecords.last(unqualified(t.Name))
+	return n.avroFields.last(avroName{record, field}) == n.avroFields.last(avroName{record, name})
+}
+
+// callsProtobuf reports whether some version of a field's message has a name for it.
+func (n *renames) callsProtobuf(f protoreflect.FieldDescriptor, name string) bool {
+	return f.TextName() == name || n.protobuf[protobufName{f.ContainingMessage().FullName(), f.Number(), name}]
+}
+
+func unqualified(name string) string { return name[strings.LastIndexByte(name, '.')+1:] }
 
 // learn reads the schema of a value, and the other versions of its subjects. A JSON Schema cannot say that a field was renamed.
-func (n *fieldNames) learn(ctx context.Context, r *Registry, ref schemaRef, own codec, f Field) error {
+func (n *renames) learn(ctx context.Context, r *Registry, ref schemaRef, own codec, f Field) error {
 	if n.schemas[ref] || own.format() == JSONSchema {
 		return nil
 	}
@@ -69,10 +104,15 @@ func (n *fieldNames) learn(ctx context.Context, r *Registry, ref schemaRef, own 
 	}
 	n.add(own)
 	n.schemas[ref] = true
+	clear(n.avroFields) // a record may have got another name
+	for a := range n.avroAliases {
+		record := n.avroRecords.last(a.record)
+		n.avroFields.join(avroName{record, a.alias}, avroName{record, a.field})
+	}
 	return nil
 }
 
-func (n *fieldNames) add(c codec) {
+func (n *renames) add(c codec) {
 	switch s := c.(type) {
 	case *avroSchema:
 		n.addAvro(s.root, map[*avroType]bool{})
@@ -81,14 +121,17 @@ func (n *fieldNames) add(c codec) {
 	}
 }
 
-func (n *fieldNames) addAvro(t *avroType, seen map[*avroType]bool) {
+func (n *renames) addAvro(t *avroType, seen map[*avroType]bool) {
 	if t == nil || seen[t] {
 		return
 	}
 	seen[t] = true
+	for _, alias := range t.Aliases() {
+		n.avroRecords.join(unqualified(alias), unqualified(t.Name))
+	}
 	for i, f := range t.fields {
 		for _, alias := range t.Fields[i].Aliases() {
-			n.join(alias, f.name)
+			n.avroAliases[avroAlias{avroName{unqualified(t.Name), f.name}, alias}] = true
 		}
 		n.addAvro(f.typ, seen)
 	}
@@ -98,20 +141,20 @@ func (n *fieldNames) addAvro(t *avroType, seen map[*avroType]bool) {
 	n.addAvro(t.item, seen)
 }
 
-func (n *fieldNames) addMessages(messages protoreflect.MessageDescriptors, seen map[protoreflect.FullName]bool) {
+func (n *renames) addMessages(messages protoreflect.MessageDescriptors, seen map[protoreflect.FullName]bool) {
 	for i := range messages.Len() {
 		n.addMessage(messages.Get(i), seen)
 	}
 }
 
-func (n *fieldNames) addMessage(m protoreflect.MessageDescriptor, seen map[protoreflect.FullName]bool) {
+func (n *renames) addMessage(m protoreflect.MessageDescriptor, seen map[protoreflect.FullName]bool) {
 	if m == nil || seen[m.FullName()] {
 		return
 	}
 	seen[m.FullName()] = true
 	for i := range m.Fields().Len() {
 		f := m.Fields().Get(i)
-		n.join(fmt.Sprint(m.FullName(), " = ", f.Number()), string(f.Name()))
+		n.protobuf[protobufName{m.FullName(), f.Number(), f.TextName()}] = true
 		n.addMessage(f.Message(), seen)
 	}
 	n.addMessages(m.Messages(), seen)

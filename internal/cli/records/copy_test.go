@@ -226,6 +226,7 @@ func TestACopyRemovesFields(t *testing.T) {
 	s := newSite(t, quiretest.WithTopic("t", 1))
 	s.pipe(`{"id":1}`+"\n"+`{"id":2,"mail":"SECRET"}`+"\n"+`{"mail":"SECRET"`+"\n"+`{"id":4,"mail":"SECRET"}`, "produce t", 0)
 	s.run("copy t u --drop mial", 1, "nothing was copied", "did you mean mail?")
+	s.run("copy t u --drop Mail", 1, "nothing was copied", "no field Mail, but mail in another letter case")
 	s.run("topic describe u", 1, "no such topic")
 	s.run("copy t u --drop mail", 1, "Copied 2 records", "offset 2 of partition 0 was not copied", "--rejects")
 	rejects := filepath.Join(t.TempDir(), "rejects")

@@ -36,6 +36,9 @@ type Field struct {
 	parsedAt int    // by the parser's clock
 }
 
+// Aliases returns the other full names of a named type.
+func (t *Type) Aliases() []string { return t.aliases }
+
 // Aliases returns the field's other names.
 func (f *Field) Aliases() []string { return f.aliases }
 
