@@ -3,6 +3,7 @@ package cli_test
 import (
 	"encoding/json"
 	"fmt"
+	"io"
 	"os"
 	"reflect"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 	"pgregory.net/rapid"
 
+	"github.com/quire-log/quire/internal/cli"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/testing/clitest"
 	"github.com/quire-log/quire/internal/testing/golden"
@@ -194,4 +196,22 @@ func checkRoundTrip(t *rapid.T, u user, format string) {
 	if keys := strings.Fields(u.run(both+" --show key", 0, "")); len(keys) != 2*n || !reflect.DeepEqual(keys[:n], keys[n:]) {
 		t.Fatalf("the keys are %q", keys)
 	}
+}
+
+func TestTheRowsOfASlowPipeAreWrittenAsTheyCome(t *testing.T) {
+	u, _ := newUser(t, quiretest.WithTopic("t", 1))
+	stdin, rows := io.Pipe()
+	var output clitest.LockedBuffer
+	code := make(chan int, 1)
+	go func() { code <- cli.Main(strings.Fields("quire produce t --csv "+u.flags), stdin, &output, &output) }()
+	defer rows.Close()
+	for i, text := range []string{"id;name\n1;Ann\n2;\"B", "o\"\n"} {
+		must.Get(io.WriteString(rows, text))
+		u.run(fmt.Sprint("consume t --follow --timeout 30s --count ", i+1), 0, "")
+	}
+	must.Get(io.WriteString(rows, "3\n"))
+	if got := <-code; got != 1 || !strings.Contains(output.String(), "Wrote 2 records to t.\nquire produce: line 4") {
+		t.Errorf("code %d, with %s", got, output.String())
+	}
+	u.prints("consume t", `{"id":"1","name":"Ann"}`+"\n"+`{"id":"2","name":"Bo"}`+"\n")
 }

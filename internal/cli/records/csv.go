@@ -17,6 +17,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/spool"
 	"github.com/quire-log/quire/internal/base/textfile"
+	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/serde/table"
 )
@@ -127,24 +128,29 @@ func (f *csvFlags) parseDateFormats() error {
 }
 
 // readCSV gives a sink the records of a whole file, or none if it would stop at one of them.
+// A pipe counts as a file if it ends soon. Otherwise the sink gets each row as it comes.
 func (in *input) readCSV(stdin io.Reader, limit int, to sink) (err error) {
+	o := in.csv.options
+	o.RowBytesMax, o.KeyField, o.HasOtherKey = limit+bufio.MaxScanTokenSize, in.fields.keyField, in.key != nil
+	if o.Key, o.Value, err = in.encoder.columns(); err != nil {
+		return err
+	}
+	if in.dryRun || isRegularFile(stdin) {
+		return in.readCSVFile(stdin, o, to)
+	}
+	return in.readCSVPipe(stdin, o, to)
+}
+
+func (in *input) readCSVFile(stdin io.Reader, o table.Options, to sink) (err error) {
 	var kept spool.Spool
 	defer func() { err = errors.Join(err, kept.Close()) }()
 	open, err := kept.Keep(stdin)
 	if err != nil {
 		return fmt.Errorf("cannot read the input: %w", err)
 	}
-	o := in.csv.options
-	o.RowBytesMax, o.KeyField, o.HasOtherKey = limit+bufio.MaxScanTokenSize, in.fields.keyField, in.key != nil
-	if o.Key, o.Value, err = in.encoder.columns(); err != nil {
-		return err
-	}
-	t, err := table.Open(func() io.Reader { return textfile.NewReader(open(), in.encoding) }, o)
+	t, err := in.openTable(open, o)
 	if err != nil {
-		return errors.New(command.Printable(err.Error()))
-	}
-	for _, note := range t.Notes {
-		fmt.Fprintln(in.stderr, note)
+		return err
 	}
 	if in.dryRun {
 		if err := preview(in.stdout, t); err != nil {
@@ -154,10 +160,42 @@ func (in *input) readCSV(stdin io.Reader, limit int, to sink) (err error) {
 	return to.allOrNothing(func(to sink) error { return in.sendRows(t, to) })
 }
 
+func (in *input) readCSVPipe(stdin io.Reader, o table.Options, to sink) (err error) {
+	p := newPipe(stdin)
+	defer func() { err = errors.Join(err, p.close()) }()
+	var t *table.Table
+	for t == nil {
+		if err := p.readAhead(); err != nil {
+			return fmt.Errorf("cannot read the input: %w", err)
+		}
+		if t, err = in.openTable(p.fromStart, o); err != nil && !errors.Is(err, table.ErrPaused) {
+			return err
+		}
+	}
+	if p.ended {
+		return to.allOrNothing(func(to sink) error { return in.sendRows(t, to) })
+	}
+	fmt.Fprintln(in.stderr, "The input has not ended, so its rows are checked and written as they come.")
+	p.follows = true
+	return in.sendRows(t, to)
+}
+
+// openTable also prints the table's notes.
+func (in *input) openTable(open func() io.Reader, o table.Options) (*table.Table, error) {
+	t, err := table.Open(func() io.Reader { return textfile.NewReader(open(), in.encoding) }, o)
+	if err != nil {
+		return nil, client.NewError(err, "%s", command.Printable(err.Error()))
+	}
+	for _, note := range t.Notes {
+		fmt.Fprintln(in.stderr, note)
+	}
+	return t, nil
+}
+
 func (in *input) sendRows(t *table.Table, to sink) error {
 	for row, err := range t.Records() {
 		if err != nil {
-			return err
+			return errors.New(command.Printable(err.Error()))
 		}
 		r := &kgo.Record{Key: row.Key, Value: row.Value}
 		if in.key != nil {

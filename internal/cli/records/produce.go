@@ -30,8 +30,9 @@ goes on, and the exit code is 1.
 With --json, a line whose decodedKey or decodedValue was edited is encoded again, or refused.
 
 With --csv, the first row names the columns, and each other row becomes a JSON object. Its cells are strings, or with --subject
-have the types of the schema's fields. The whole input is checked before the first record is written. A file or a cell that has
-two readings is refused, and the message names the flag that decides.`
+have the types of the schema's fields. A file is checked before its first record is written, and so is a pipe that ends soon.
+The rows of a slow pipe are written as they come. A file or a cell that has two readings is refused, and the message names the
+flag that decides.`
 
 const produceExample = `  echo hello | quire produce greetings
   quire produce orders --key-separator : <orders.txt

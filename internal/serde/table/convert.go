@@ -19,11 +19,12 @@ type column struct {
 	name, field string
 	typ         serde.Column
 
-	mark         decision[byte] // the decimal mark
-	assumesPoint bool
-	currency     decision[rune]
-	format       decision[DateFormat]
-	zone         *time.Location
+	mark           decision[byte] // the decimal mark
+	assumesPoint   bool
+	usedAssumption bool // a cell was read by assumesPoint alone
+	currency       decision[rune]
+	format         decision[DateFormat]
+	zone           *time.Location
 }
 
 // A decision is how a whole column is read. An option has made it if it has a value but no line.

@@ -2,6 +2,7 @@
 //
 // Open reads the whole file once. It finds the header, refuses what is wrong with the file as a whole, and decides for each column
 // which decimal mark and which order of day and month its cells show. Table.Records then converts each row by those decisions.
+// Of a text that has not ended, Open reads the start, and Table.Records checks each further row as it comes.
 // Errors name the flags of `quire produce`.
 //
 //	I1  a cell that has two readings is refused, unless another cell of its column or an option excludes one of them

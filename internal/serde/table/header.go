@@ -1,6 +1,7 @@
 package table
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -16,6 +17,9 @@ func (t *Table) sample() (rows []csvfile.Row, _ error) {
 	const rowsMax = 100
 	size := 0
 	for row, err := range t.rows(t.dialect.FirstLine) {
+		if errors.Is(err, ErrPaused) && (len(rows) > 1 || (len(rows) > 0 && t.options.Names != nil)) { // it has a row below the header
+			break
+		}
 		if err == nil {
 			err = t.checkText(row)
 		}

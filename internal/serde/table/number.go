@@ -153,6 +153,7 @@ func (c *column) appendNumber(dst []byte, text string) ([]byte, error) {
 	case n.exponent != "" && !c.typ.Float && lacksDigits(text):
 		return nil, errRounded
 	}
+	c.usedAssumption = c.usedAssumption || (c.mark.value == 0 && fraction != "")
 	if n.isNegative {
 		dst = append(dst, '-')
 	}

@@ -1,6 +1,7 @@
 package table
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -15,30 +16,40 @@ import (
 // survey reads all rows. It refuses what concerns more than one of them, and decides how each column is read. keeps I1 and I2
 func (t *Table) survey() error {
 	var last csvfile.Row
-	var numbering rowNumbers
 	for row, err := range t.rows(t.dataLine) {
+		if t.paused = errors.Is(err, ErrPaused); t.paused && t.numbering.rows > 0 {
+			break
+		}
+		if err == nil {
+			err = t.surveyRow(row)
+		}
 		if err != nil {
 			return err
 		}
-		if err := t.checkRow(row, &numbering); err != nil {
-			return err
-		}
-		if t.checkWidth(row) == nil { // the cells of another row may be in the wrong columns
-			for _, c := range t.columns {
-				if err := c.observe(row.Cells[c.index].Text, row.Line); err != nil {
-					return err
-				}
-			}
-		}
-		numbering.rows++
 		last = csvfile.Row{Line: row.Line, Cells: append(last.Cells[:0], row.Cells...)}
 	}
-	if numbering.numbered > 0 {
+	if t.numbering.numbered > 0 {
 		t.Notes = append(t.Notes, "The first column has no name and only numbers the rows, so it is left out.")
 	}
 	t.assumeDecimalPoint()
-	if numbering.rows > 1 {
+	if t.numbering.rows > 1 && !t.paused {
 		return t.checkTotal(last)
+	}
+	return nil
+}
+
+func (t *Table) surveyRow(row csvfile.Row) error {
+	if err := t.checkRow(row); err != nil {
+		return err
+	}
+	t.numbering.rows, t.surveyedLine = t.numbering.rows+1, row.Line
+	if t.checkWidth(row) != nil { // its cells may be in the wrong columns
+		return nil
+	}
+	for _, c := range t.columns {
+		if err := c.observe(row.Cells[c.index].Text, row.Line); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -75,7 +86,7 @@ func (n *rowNumbers) continues(cell string) bool {
 	return true
 }
 
-func (t *Table) checkRow(row csvfile.Row, numbering *rowNumbers) error {
+func (t *Table) checkRow(row csvfile.Row) error {
 	if err := t.checkText(row); err != nil {
 		return err
 	}
@@ -91,7 +102,7 @@ func (t *Table) checkRow(row csvfile.Row, numbering *rowNumbers) error {
 			row.Line, t.firstLine, row.Line-1)
 	}
 	for i, cell := range row.Cells[:min(len(row.Cells), len(t.names))] {
-		if t.names[i] != "" || !isFilled(cell) || (i == 0 && numbering.continues(cell.Text)) {
+		if t.names[i] != "" || !isFilled(cell) || (i == 0 && t.numbering.continues(cell.Text)) {
 			continue
 		}
 		return fmt.Errorf("column %d has no name in the header, but has %.40q on line %d: give %s to leave it out, or add its name there",
@@ -142,10 +153,8 @@ func (t *Table) checkTotal(last csvfile.Row) error {
 // none of its numbers has a decimal comma, and the field takes fractions.
 func (t *Table) assumeDecimalPoint() {
 	showsComma := func(c *column) bool { return c.mark.value == ',' }
-	if t.dialect.Separator != ',' || slices.ContainsFunc(t.columns, showsComma) {
-		return
-	}
+	isLikely := t.dialect.Separator == ',' && !slices.ContainsFunc(t.columns, showsComma)
 	for _, c := range t.columns {
-		c.assumesPoint = c.typ.Fraction
+		c.assumesPoint = isLikely && c.typ.Fraction
 	}
 }

@@ -1,6 +1,7 @@
 package table
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -29,6 +30,11 @@ type Table struct {
 	// so that "" is an empty text and not a missing one.
 	padded, quotesEmpty bool
 
+	// What the survey has seen. paused means that it has not reached the end.
+	numbering    rowNumbers
+	surveyedLine int
+	paused       bool
+
 	value    member
 	key      *column   // nil without Options.KeyField
 	keyName  string    // of the key's only field, if its schema is a record
@@ -36,7 +42,7 @@ type Table struct {
 	exported []int     // the columns that an export has beside the fields
 }
 
-// Open reads a whole text in UTF-8, which each call of text must begin anew.
+// Open reads a whole text in UTF-8, which each call of text must begin anew. See also ErrPaused.
 func Open(text func() io.Reader, o Options) (*Table, error) {
 	t := &Table{options: o, text: text, dialect: o.Dialect}
 	if !o.NoQuotes {
@@ -66,7 +72,9 @@ const sampleBytes = 256 << 10
 
 func (t *Table) findSeparator() error {
 	start, err := io.ReadAll(io.LimitReader(t.text(), sampleBytes))
-	if err != nil && !errors.Is(err, textfile.ErrOtherEncoding) { // rows reports that one with its line
+	if errors.Is(err, ErrPaused) {
+		start = start[:bytes.LastIndexAny(start, "\r\n")+1]
+	} else if err != nil && !errors.Is(err, textfile.ErrOtherEncoding) { // rows reports that one with its line
 		return fmt.Errorf("cannot read the input: %w", err)
 	}
 	if err := checkIsText(string(start)); err != nil || t.dialect.Separator != 0 {
@@ -146,7 +154,11 @@ func (t *Table) Records() iter.Seq2[Record, error] {
 			return
 		}
 		var scratch []byte
-		for row, err := range t.rows(t.dataLine) {
+		rows := t.rows(t.dataLine)
+		if t.paused {
+			rows = t.follow()
+		}
+		for row, err := range rows {
 			r := Record{Line: row.Line}
 			if err == nil {
 				scratch, r.Refusal = t.convert(row, &r, scratch[:0])

@@ -7,6 +7,7 @@ import (
 	"io"
 	"strings"
 	"testing"
+	"testing/iotest"
 	_ "time/tzdata"
 
 	"github.com/quire-log/quire/internal/base/csvfile"
@@ -21,6 +22,10 @@ func read(text string, o Options) string {
 	if err != nil {
 		return err.Error()
 	}
+	return recordsOf(t)
+}
+
+func recordsOf(t *Table) string {
 	var all []string
 	for r, err := range t.Records() {
 		if err != nil || r.Refusal != nil {
@@ -257,4 +262,52 @@ func FuzzTable(f *testing.F) {
 			}
 		}
 	})
+}
+
+// readPaused is read for a text that pauses where it has a ~.
+func readPaused(text string, o Options) string {
+	start, rest, _ := strings.Cut(text, "~")
+	o.RowBytesMax = 10_000
+	end := iotest.ErrReader(ErrPaused)
+	t, err := Open(func() io.Reader { return io.MultiReader(strings.NewReader(start), end) }, o)
+	if err != nil {
+		return err.Error()
+	}
+	end = strings.NewReader(rest)
+	return recordsOf(t)
+}
+
+func TestATextThatPausesIsReadOnOrRefused(t *testing.T) {
+	const whole = "id;note\r\n1;\"a\r\nb\"\r\n2;1,5\r\nTotal;3\r\n4;\r\n"
+	for at := range len(whole) {
+		want := read(whole, Options{})
+		if at <= strings.Index(whole, "\r\n2;") {
+			want = ErrPaused.Error()
+		}
+		if got := readPaused(whole[:at]+"~"+whole[at:], Options{}); !strings.HasSuffix(got, want) {
+			t.Errorf("with a pause after %q: got %s, want %s", whole[:at], got, want)
+		}
+	}
+	number := serde.Column{Number: true, Fraction: true}
+	typed := Options{Value: object(map[string]serde.Column{"a": number, "b": number})}
+	for _, c := range []struct {
+		text string
+		o    Options
+		want string
+	}{
+		{"a,b\n1.250,1\n~2.5,2\n", typed, `{"a":1.250,"b":1} {"a":2.5,"b":2}`},
+		{"a,b\n1.250,1\n~2,\"2,5\"\n", typed, `{"a":1.250,"b":1} line 3: line 3 has a decimal comma`},
+		{"a,b\n1,1\n~2,\"2,5\"\n1.250,1\n", typed, `{"a":2,"b":2.5} line 4: "1.250" in column "a" is ambiguous`},
+		{"a;b\n1;1\n~2,5;2\n1.250;3\n", typed, `{"a":2.5,"b":2} {"a":1250,"b":3}`},
+		{"a;b\n1.5;1\n~2,5;2\n", typed, "decimal marks differ"},
+		{"a,b\nx,1\n~Total,1\n", Options{}, `{"a":"x","b":"1"} line 3: line 3 looks like the total`},
+		{"a,b\nx,1\n~a,b\n", Options{}, "repeats the header"},
+		{"a,b\nx,1\n~\xff,1\n", Options{}, "line 3 is not UTF-8"},
+		{"Report\nMarch\n~a;b\n", Options{}, "line 3 seems to have several cells"},
+		{"x,1\n~y,2", Options{Names: []string{"a", "b"}}, `{"a":"x","b":"1"} {"a":"y","b":"2"}`},
+	} {
+		if got := readPaused(c.text, c.o); !strings.Contains(got, c.want) {
+			t.Errorf("%q: got %s, want %s", c.text, got, c.want)
+		}
+	}
 }
