@@ -27,13 +27,6 @@ const (
 )
 
 // A copier is one run of `quire copy`. It is the receiver of a reader, and commits the records in chunks.
-//
-//	I1  a chunk and the positions after it are committed in one transaction, and a run begins at the committed positions
-//	I2  a target with records gets no more without --append, unless it has the progress of the same copy
-//	I3  before the first record, nobody may read the target who may not read the source, unless --no-acls is given
-//	I4  a chunk is committed only if neither topic has got an erase request between its reading and its writing
-//	I5  with a Redaction, the writer gets only redacted values, and none before each field has been found in some record
-//	I6  a key's records come from one partition, or keep their partitions, unless --any-order is given
 type copier struct {
 	copyOptions
 	env            command.Env

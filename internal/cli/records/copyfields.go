@@ -24,7 +24,7 @@ type fieldSearch struct {
 var errAllFound = errors.New("all fields are found")
 
 // findFields reads ahead until each field of --drop and --set has occurred, because a misspelt one would remove nothing.
-// It reports false if there is no value to tell by. keeps I5 of copier
+// It reports false if there is no value to tell by. keeps I5
 func (c *copier) findFields(ctx context.Context) (found bool, _ error) {
 	if c.redaction == nil || c.redaction.Unmatched() == "" {
 		return true, nil

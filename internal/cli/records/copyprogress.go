@@ -70,7 +70,7 @@ func (c *copier) jobName() string {
 }
 
 // openWriter takes the copy over from earlier runs, or begins it. It commits the progress before any record is written, so that
-// the aborted records of an interrupted run never make the target look like another's. keeps I2 of copier
+// the aborted records of an interrupted run never make the target look like another's. keeps I2
 func (c *copier) openWriter(ctx context.Context, o writer.Options) (err error) {
 	c.to.describe = func(r *writer.Refusal) (jsonRecord, error) { return c.describe(ctx, c.chunk[r.Position]) }
 	o.Job, o.Patience, o.Schemas = c.jobName(), c.timeout, &serde.Translator{From: c.source.registry, To: c.target.registry}
@@ -180,6 +180,9 @@ func (c *copier) resume(stored string) error {
 	}
 	c.extent.window, p.Partitions = p.Window, len(c.target.topic.Partitions)
 	p.Positions = append(p.Positions, make([]int64, max(len(c.source.topic.Partitions)-len(p.Positions), 0))...)
+	if err := c.checkTombstones(); err != nil {
+		return err
+	}
 	for _, partition := range slices.Sorted(maps.Keys(c.extent.spans)) {
 		s, position := c.extent.spans[partition], &p.Positions[partition]
 		switch {
@@ -189,27 +192,31 @@ func (c *copier) resume(stored string) error {
 		case p.KeepPartitions && int(partition) >= len(c.target.topic.Partitions) && s.logEnd > s.logStart:
 			return fmt.Errorf("%s has gained partitions, and this copy keeps each record's. "+
 				"First run quire topic add-partitions %s --total %d", c.source.name, c.target.name, len(c.source.topic.Partitions))
-		case *position < s.logStart && c.source.configs.Compacted() && p.Copied > 0:
-			return fmt.Errorf("partition %d of %s has deleted records before they were copied, so %s might keep deleted keys. "+
-				"Copy to a new topic", partition, c.source.name, c.target.name)
 		case *position < s.logStart:
 			c.say("Warning: offsets %d to %d of partition %d were deleted from %s before they were copied.",
 				*position, s.logStart-1, partition, c.source.name)
 			*position = s.logStart
 		}
 	}
-	return c.checkTombstones()
+	return nil
 }
 
-// checkTombstones refuses to continue after so long that the source may have removed the tombstone of a key that was copied.
+// checkTombstones refuses to continue if a compacted source may have removed, unread, the tombstone of a key that was copied. keeps I7
 func (c *copier) checkTombstones() error {
-	if !c.source.configs.Compacted() || c.progress.Copied == 0 || len(c.newReader().extents[c.source.name].unread()) == 0 {
+	if !c.source.configs.Compacted() || c.progress.Copied == 0 {
 		return nil
 	}
 	keptMs, err := strconv.ParseInt(c.source.configs.Effective["delete.retention.ms"], 10, 64)
-	if err != nil || time.Now().UnixMilli()-c.progress.CheckedMs <= keptMs {
+	if err != nil {
 		return err
 	}
-	return fmt.Errorf("%s keeps tombstones for %s, and the copy has paused for longer, so %s might keep deleted keys. Copy to a new topic",
-		c.source.name, units.FormatDuration(time.Duration(keptMs)*time.Millisecond), c.target.name)
+	hasPaused := time.Now().UnixMilli()-c.progress.CheckedMs > keptMs
+	for partition, s := range c.extent.spans {
+		if position := c.progress.Positions[partition]; position < s.logStart || (hasPaused && position < s.end) {
+			return fmt.Errorf("%s has deleted records before they were copied, or the copy has paused for longer than the %s for which "+
+				"it keeps tombstones. So %s might keep deleted keys. Copy to a new topic",
+				c.source.name, units.FormatDuration(time.Duration(keptMs)*time.Millisecond), c.target.name)
+		}
+	}
+	return nil
 }

@@ -194,7 +194,7 @@ func (c *copier) openTarget(ctx context.Context) error {
 	return err
 }
 
-// planACLs returns those that a new target gets. It fails if the target would have readers whom the source has not. keeps I3 of copier
+// planACLs returns those that a new target gets. It fails if the target would have readers whom the source has not. keeps I3
 func (c *copier) planACLs(ctx context.Context) (added []client.ACL, _ error) {
 	if c.noACLs {
 		return nil, nil

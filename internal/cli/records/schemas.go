@@ -104,6 +104,7 @@ func (d *decoder) usesRegistry(ctx context.Context, f serde.Field, format serde.
 	return d.registry != nil
 }
 
+// mustTake keeps I7.
 func (d *decoder) mustTake(r *kgo.Record) bool {
 	return d.takesTombstones && r.Value == nil && r.Key != nil
 }
