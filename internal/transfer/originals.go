@@ -22,6 +22,7 @@ func MarkCopy(ctx context.Context, cl *kgo.Client, original, copied string) (mar
 }
 
 // MarkSharedCopy is MarkCopy for a topic that has other records too. An erasure from the original names it, and deletes nothing there.
+// A topic that MarkCopy has marked for the same original stays an ordinary copy.
 func MarkSharedCopy(ctx context.Context, cl *kgo.Client, original, copied string) (marked bool, _ error) {
 	return mark(ctx, cl, metadata.SharedCopyOfConfig, original, copied)
 }

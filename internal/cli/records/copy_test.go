@@ -140,6 +140,20 @@ func TestAnErasureSparesTheRecordsThatACopyWasAppendedTo(t *testing.T) {
 	s.has("prod", "fixed", "own")
 }
 
+func TestAnErasureReachesACopyThatWasAppendedToACopy(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, quiretest.WithTopic("t", 1), quiretest.WithTopic("other", 1))
+	s.pipe("a:1\nb:2\n", "produce t -K :", 0)
+	s.pipe("b:3", "produce other -K :", 0)
+	s.run("copy t u --key a --append", 0)
+	s.run("copy t u --key b --append", 0)
+	s.has("u", "1", "2")
+	s.run("erase --topic t --key a --yes", 0, "No copy is left in topic u")
+	s.run("copy other u --append", 0)
+	s.has("u", "2", "3")
+	s.run("erase --topic other --key b --yes", 1, "records of its own")
+}
+
 func TestTheRejectsOfACopyKeepTheirMeaningInTheTarget(t *testing.T) {
 	t.Parallel()
 	home, away := newSite(t, quiretest.WithTopic("t", 1, "retention.ms=-1")), newSite(t, quiretest.WithTopic("t", 1))

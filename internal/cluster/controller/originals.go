@@ -45,10 +45,14 @@ func (ch *configChange) decideOriginal(img *metadata.Image) (recs []kmeta.Record
 	direct := metadata.Original{Name: strings.Clone(from.Name), ID: from.ID, DeadLetters: ch.ops[0].key == metadata.DeadLettersOfConfig}
 	added := append(slices.Clone(img.Originals(from.Name)), direct)
 	added = slices.DeleteFunc(added, func(o metadata.Original) bool { return o.ID == to.ID })
-	for i := range added {
-		added[i].Shared = added[i].Shared || ch.ops[0].key == metadata.SharedCopyOfConfig
-	}
+	// If the topic began as a copy of the same records, a key means the same in those that it has and in the appended ones.
 	have := img.Originals(to.Name)
+	beganAsCopy := slices.ContainsFunc(added, func(o metadata.Original) bool {
+		return !o.Shared && !o.DeadLetters && slices.Contains(have, o)
+	})
+	for i := range added {
+		added[i].Shared = added[i].Shared || (ch.ops[0].key == metadata.SharedCopyOfConfig && !beganAsCopy)
+	}
 	all := metadata.WithOriginals(have, added...)
 	if len(all) > originalsMax {
 		const text = "Topic %s has records of %d other topics. Use a new topic."
