@@ -89,7 +89,9 @@ func (p *planner) checkAccess(ctx context.Context) error {
 		if a.after, err = authorizerOf(append(without(before, p.work.oldACLs), p.work.newACLs...), isOpen); err != nil {
 			return err
 		}
-		p.checkCaller(ctx, a, before)
+		if !p.cluster.AsSuperUser {
+			p.checkCaller(ctx, a, before)
+		}
 		p.noteOpened(a)
 		p.withdraws = isOpen || len(p.work.oldACLs) > 0 || slices.ContainsFunc(p.work.newACLs, isDenial)
 	}

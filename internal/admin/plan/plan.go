@@ -21,6 +21,8 @@ type Cluster struct {
 	*client.Admin
 	// Registry is only called if schemas are declared or exported. It returns nil if the cluster has no schema registry.
 	Registry func(context.Context) (*serde.Registry, error)
+	// AsSuperUser means that the caller is known to be one, so that no change of ACLs can lock it out.
+	AsSuperUser bool
 }
 
 // A Plan is the difference between a cluster and what is declared.

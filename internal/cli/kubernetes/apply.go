@@ -31,7 +31,7 @@ func (p *pod) apply(ctx context.Context, mayDelete bool) error {
 			builtIn := builtin.NewRegistry(a)
 			defer builtIn.Close()
 			registry := func(ctx context.Context) (*serde.Registry, error) { return builtIn.Registry, builtIn.Find(ctx) }
-			changes, err := plan.Make(ctx, plan.Cluster{Admin: a, Registry: registry}, want)
+			changes, err := plan.Make(ctx, plan.Cluster{Admin: a, Registry: registry, AsSuperUser: true}, want)
 			if err != nil {
 				return err
 			}

@@ -5,10 +5,13 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/security/certgen"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/quiretest"
 )
@@ -60,5 +63,31 @@ users: {shop: {password: {file: shop}}}`
 			defer c.Close()
 			must.Succeed(t, c.Ping(t.Context()))
 		}
+	}
+}
+
+func TestApplyWithdrawsAnAdministratorsRights(t *testing.T) {
+	ca := must.Get(certgen.NewAuthority("ca", time.Hour))
+	leaf := must.Get(ca.Issue("nodes", time.Hour, "127.0.0.1"))
+	p := newPod(t, three(), "", map[string]string{keystoreFile: leaf.KeyPEM + leaf.CertPEM, tlsDir + "/ca.crt": ca.CertPEM})
+	options := []quiretest.Option{
+		quiretest.With("listeners", "SSL://127.0.0.1:0"), quiretest.With("ssl.client.auth", "required"),
+		quiretest.With("authorizer.class.name", config.StandardAuthorizer), quiretest.With("super.users", "User:CN=nodes"),
+		quiretest.With("schema.registry.listener", ""),
+	}
+	for key, value := range p.stores() {
+		options = append(options, quiretest.With(key, value))
+	}
+	p.TLS = true
+	must.Succeed(t, p.writeProperties(profileFile, p.client([]string{quiretest.Start(t, options...).Addr()})))
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	var out strings.Builder
+	p.env.Stdout, p.log = &out, slog.New(slog.NewTextHandler(cancelAtWrite(cancel), nil))
+	for _, rights := range []string{"{allow: [{operations: All, cluster: true}]}", "{}"} {
+		must.Succeed(t, p.write(applyDir+"/kafka.yaml", []byte("users: {ops: "+rights+"}")), p.apply(ctx, false))
+	}
+	if !strings.Contains(out.String(), "- allow All on the cluster") {
+		t.Error(out.String())
 	}
 }
