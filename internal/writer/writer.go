@@ -201,8 +201,12 @@ func (w *Writer) prepare(ctx context.Context, r *kgo.Record) ([]int32, error) {
 // translate changes none of the caller's memory. keeps I7
 func (w *Writer) translate(ctx context.Context, r *kgo.Record) error {
 	for _, isKey := range []bool{true, false} {
+		field := serde.FieldOf(r, isKey)
+		if !field.NeedsRegistry(serde.Auto) {
+			continue
+		}
 		target := serde.Target{Topic: w.topic.name, NeedsSubject: w.topic.validates(isKey), DryRun: w.o.DryRun}
-		field, changed, err := w.o.Schemas.Translate(ctx, serde.FieldOf(r, isKey), target)
+		field, changed, err := w.o.Schemas.Translate(ctx, field, target)
 		switch {
 		case serde.IsUnavailable(err):
 			return err

@@ -78,8 +78,10 @@ func (d *destination) check(flags *pflag.FlagSet) error {
 
 // codec returns that of --compression, if it is given.
 func (d *destination) codec(otherwise record.Codec) record.Codec {
-	if i := slices.Index(codecNames(), d.compression); i >= 0 {
-		return codecs[i]
+	for _, codec := range codecs {
+		if d.compression != "" && codec.String() == d.compression {
+			return codec
+		}
 	}
 	return otherwise
 }
