@@ -13,6 +13,7 @@ import (
 
 	"github.com/quire-log/quire/internal/admin/plan"
 	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/quiretest"
 )
 
 var (
@@ -126,7 +127,7 @@ var errInterrupted = errors.New("interrupted")
 // Each run begins with what the earlier ones have left, so the cluster is drawn too.
 func TestInterruptedRunsConverge(t *testing.T) {
 	t.Parallel()
-	c := start(t, 1)
+	c := start(t, 1, quiretest.With("connection.failed.authentication.delay.ms", "0"))
 	s, observer := c.as("admin"), c.as("admin").Admin
 	var interruptions, deletions int
 	rapid.Check(t, func(t *rapid.T) {
