@@ -18,9 +18,10 @@ import (
 const (
 	// peekBytes is what a replica asks for until it knows whether it has a backlog.
 	peekBytes = 4 << 10
-	// A throttled response has the bytes of throttledResponseTime, so that it fills no link for long, but at least throttledResponseMin.
-	throttledResponseTime = 250 * time.Millisecond
-	throttledResponseMin  = 512 << 10
+	// A response with a backlog is planned for backlogResponseTime, so that it fills no link for long.
+	backlogResponseTime = 250 * time.Millisecond
+	// A throttled one has at least throttledResponseMin.
+	throttledResponseMin = 512 << 10
 )
 
 // A catchUp is how a replica outside the ISR stands to its leader's high watermark.
@@ -55,12 +56,31 @@ func (item *fetchItem) noteCatchUp() {
 	}
 }
 
-// partitionMaxBytes keeps a backlog out of the rounds for which clients wait. keeps I26
+// partitionMaxBytes keeps a backlog out of the rounds for which clients wait. In its own rounds it asks for a whole step if the link
+// is quick enough, because steps take turns, and small ones would leave an idle disk unused. keeps I26
 func (f *fetcher) partitionMaxBytes(p *Partition) int32 {
+	usual := f.m.o.Fetch.PartitionMaxBytes
 	if f.key.lane != backlogLane && !p.mayBeAwaited() {
-		return min(peekBytes, f.m.o.Fetch.PartitionMaxBytes)
+		return min(peekBytes, usual)
 	}
-	return f.m.o.Fetch.PartitionMaxBytes
+	if pacer := f.pacerOf(p); pacer != nil {
+		return max(usual, int32(min(pacer.Next().Bytes, f.linkBytes)))
+	}
+	return usual
+}
+
+// noteLinkRate follows a response that has taken some time. One that has failed is nil.
+func (f *fetcher) noteLinkRate(resp *kmsg.FetchResponse, took time.Duration) {
+	if f.linkBytes = 0; resp == nil || f.key.lane != backlogLane {
+		return
+	}
+	var bytes int64
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			bytes += int64(len(p.RecordBatches))
+		}
+	}
+	f.linkBytes = bytes * int64(backlogResponseTime) / int64(max(took, time.Microsecond))
 }
 
 // limitResponse lowers the size of a response that may have the backlog of a throttled replica.
@@ -70,7 +90,7 @@ func (f *fetcher) limitResponse(req *kmsg.FetchRequest, p *Partition) {
 	}
 	for _, rule := range []*throttleRule{f.m.followerThrottle.rule.Load(), f.m.movesIn.limit.rule.Load()} {
 		if rule.covers(p.tp) {
-			bytes := max(rule.bytesPerSecond*throttledResponseTime.Seconds(), throttledResponseMin)
+			bytes := max(rule.bytesPerSecond*backlogResponseTime.Seconds(), throttledResponseMin)
 			req.MaxBytes = int32(min(float64(req.MaxBytes), bytes))
 		}
 	}
@@ -82,10 +102,10 @@ type fetchedPart struct {
 	response *kmsg.FetchResponseTopicPartition
 }
 
-// pacerFor returns nil unless a part must be written in steps. The kernel decides when to write a log that is not durable.
-func (f *fetcher) pacerFor(part fetchedPart) *vfs.Pacer {
-	log := part.item.p.Log()
-	if f.key.lane != backlogLane || log == nil || !log.Durable() || len(part.response.RecordBatches) == 0 {
+// pacerOf returns nil unless a partition must be written in steps. The kernel decides when to write a log that is not durable.
+func (f *fetcher) pacerOf(p *Partition) *vfs.Pacer {
+	log := p.Log()
+	if f.key.lane != backlogLane || log == nil || !log.Durable() {
 		return nil
 	}
 	return f.m.o.Logs.Pacer(log)
