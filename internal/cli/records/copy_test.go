@@ -152,6 +152,8 @@ func TestAnErasureReachesACopyThatWasAppendedToACopy(t *testing.T) {
 	s.run("copy other u --append", 0)
 	s.has("u", "2", "3")
 	s.run("erase --topic other --key b --yes", 1, "records of its own")
+	s.run("erase --topic t --key b --yes", 1, "records of its own")
+	s.has("u", "2", "3")
 }
 
 func TestTheRejectsOfACopyKeepTheirMeaningInTheTarget(t *testing.T) {

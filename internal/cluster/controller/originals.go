@@ -50,8 +50,11 @@ func (ch *configChange) decideOriginal(img *metadata.Image) (recs []kmeta.Record
 	beganAsCopy := slices.ContainsFunc(added, func(o metadata.Original) bool {
 		return !o.Shared && !o.DeadLetters && slices.Contains(have, o)
 	})
-	for i := range added {
-		added[i].Shared = added[i].Shared || (ch.ops[0].key == metadata.SharedCopyOfConfig && !beganAsCopy)
+	if ch.ops[0].key == metadata.SharedCopyOfConfig && !beganAsCopy { // the earlier originals now share the topic too
+		added = slices.Concat(slices.DeleteFunc(slices.Clone(have), func(o metadata.Original) bool { return o.DeadLetters }), added)
+		for i := range added {
+			added[i].Shared = true
+		}
 	}
 	all := metadata.WithOriginals(have, added...)
 	if len(all) > originalsMax {
