@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -52,7 +53,9 @@ func MayPass(err error) bool {
 		return !slices.ContainsFunc(shards.Errs, func(e kadm.ShardError) bool { return !MayPass(e.Err) })
 	}
 	connectionFailed := kgo.IsRetryableBrokerErr(err) || errors.As(err, new(net.Error)) || errors.Is(err, io.EOF)
-	return IsTransient(err) || kerr.IsRetriable(err) || connectionFailed
+	// A broker that has just been fenced is missing from the client's metadata. franz-go does not export that error.
+	isFenced := err != nil && strings.HasSuffix(err.Error(), "unknown broker")
+	return IsTransient(err) || kerr.IsRetriable(err) || connectionFailed || isFenced
 }
 
 // A Retry repeats an attempt while its failure is marked as Transient. The zero value does so until the context ends.

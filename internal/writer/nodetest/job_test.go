@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/client/logs"
@@ -83,5 +84,13 @@ func TestAWriterFollowsTheLeaders(t *testing.T) {
 		if got := committed(t, a, partition); !slices.Equal(got, []string{"before", "after"}) {
 			t.Errorf("partition %d has %q", partition, got)
 		}
+	}
+}
+
+func TestARequestToAFencedBrokerIsWorthAnotherAttempt(t *testing.T) {
+	cl := must.Get(kgo.NewClient(kgo.SeedBrokers(quiretest.Start(t).Addr())))
+	defer cl.Close()
+	if _, err := cl.Broker(7).Request(t.Context(), kmsg.NewPtrApiVersionsRequest()); !client.MayPass(err) {
+		t.Errorf("a broker that the metadata lacks gives %v, which ends a command", err)
 	}
 }
