@@ -90,7 +90,7 @@ func TestEverydayTopics(t *testing.T) {
 	u.run("topic config users cleanup.policy --json", 0, `"value": "compact"`)
 	u.run("topic config orders retention.ms=unlimited max.message.bytes=2MB", 0, "max.message.bytes 2000000 (1.9 MiB) topic\nretention.ms -1 (unlimited) topic")
 	for _, change := range []string{"retention.ms=7", "retention.bytes=1GiB", "cleanup.policy=compact", "--reset retention.ms"} {
-		u.run("topic config orders "+change, 1, "can delete records of orders...--yes")
+		u.run("topic config orders "+change, 1, "deletes the records of orders...--yes")
 	}
 	u.run("topic config orders", 0, "cleanup.policy delete default...\nretention.bytes -1 (unlimited) default\nretention.ms -1 (unlimited) topic")
 	u.run("topic config orders --reset retention.ms --yes", 0, "retention.ms 604800000 (7d) default")
@@ -329,7 +329,7 @@ group.initial.rebalance.delay.ms=0
 	root.run("acl add shop --operation describe --topic ord --prefix", 0, "User:shop allow Describe topic ord prefixed *")
 	root.run("acl add shop --operation Describe --cluster", 0, "cluster kafka-cluster")
 	shop.run("topic describe orders", 0, "0 1 1 1 0 1")
-	shop.run("user delete shop --dry-run", 0, "Warning: you are logged in as shop...Nothing was changed")
+	shop.run("user delete shop --dry-run", 1, "Warning: you are logged in as shop...needs Alter on the cluster")
 	denied(map[string]string{
 		"produce orders": "Write on topic orders", "consume orders": "Read on topic orders", "consume orders -g g": "Read on group g",
 		"topic config orders": "DescribeConfigs on topic orders", "topic config orders segment.ms=1h": "AlterConfigs on topic orders",

@@ -63,6 +63,9 @@ func exactSize(n int64) string {
 			return strconv.FormatInt(n/unit.bytes, 10) + unit.name
 		}
 	}
+	if n < 1<<10 {
+		return strconv.FormatInt(n, 10) + "B"
+	}
 	return strconv.FormatInt(n, 10)
 }
 

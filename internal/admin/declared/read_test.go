@@ -133,6 +133,7 @@ func TestMistakesNameTheirLine(t *testing.T) {
 		"schemas: {a: {file: missing.avsc}}":                     "missing.avsc",
 		"schemas: {a: {compatibility: SOME}}":                    "no level",
 		"x-a: &a {<<: *a}\ntopics: *a":                           "refer to themselves",
+		"topics:\n  a:\n  configs:":                              ":3: configs would be a topic",
 		"topics: [":                                              "not valid YAML",
 		"topics: {gr\xf6\xdfe: {}}":                              "not UTF-8",
 

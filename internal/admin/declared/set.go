@@ -104,6 +104,14 @@ func (p Password) Source() string {
 	return "the file " + p.File
 }
 
+// IsBlank reports whether the variable or the file exists without a password, as when a CI system does not know a secret.
+func (p Password) IsBlank() bool {
+	_, isSet := os.LookupEnv(p.Env)
+	_, noFile := os.Stat(p.File)
+	text, err := p.Read()
+	return (isSet || noFile == nil) && text == "" && err == nil
+}
+
 // Read returns "" if the variable is empty or the file does not exist, as in a CI job without secrets. keeps I3
 func (p Password) Read() (string, error) {
 	text := p.Text

@@ -25,6 +25,9 @@ func (r *reader) topic(f field) {
 	} else if IsInternal(f.name) {
 		r.problemf(f, "%s is an internal topic, which the cluster manages itself", f.name)
 	}
+	if _, isKey := findKey(topicKeys, f.name); isKey && f.isNull() {
+		r.problemf(f, "%s would be a topic: indent it further or, if it is one, write %[1]s: {}", f.name)
+	}
 	ref, members := Ref{Kind: TopicKind, Name: f.name}, r.object(f, "a topic", topicKeys)
 	t := Topic{
 		Partitions: int32(r.count(members["partitions"], 32)), Replicas: int16(r.count(members["replicas"], 16)),

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sr"
 
@@ -68,7 +69,9 @@ func (e *exporter) managed(ctx context.Context, kind declared.Kind, names []stri
 	}
 	all := map[string]declared.Configs{}
 	for _, name := range names {
-		if err := described[name].err; err != nil {
+		if err := described[name].err; client.Is(err, kerr.UnknownTopicOrPartition) { // it has just been deleted
+			continue
+		} else if err != nil {
 			return nil, err
 		}
 		all[name] = described[name].own()
@@ -100,7 +103,7 @@ func (e *exporter) exportTopics(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, name := range names {
+	for _, name := range sortedKeys(configs) {
 		t := declared.Topic{Partitions: int32(len(topics[name].Partitions)), Configs: configs[name]}
 		if t.Replicas, err = e.replicas(ctx, topics[name]); err != nil {
 			return err
@@ -205,6 +208,9 @@ func (e *exporter) exportSubjects(ctx context.Context, r *registry) error {
 	}
 	var incomplete []string
 	for i, name := range names {
+		if len(versions[name]) == 0 {
+			continue
+		}
 		s := declared.Subject{Compatibility: configs[i].level()}
 		hasMore := len(configs[i]) > 1
 		for _, v := range versions[name] {
@@ -231,14 +237,19 @@ func (r *registry) neededVersions(ctx context.Context, subjects []string) (map[s
 	for len(wanted) > 0 {
 		found, err := concurrently(ctx, wanted, func(ctx context.Context, v sr.SubjectVersion) (sr.SubjectSchema, error) {
 			defer deadline.Renew(ctx)
-			return r.api.SchemaByVersion(ctx, v.Subject, v.Version)
+			found, err := r.api.SchemaByVersion(ctx, v.Subject, v.Version)
+			if isMissing(err) && v.Version < 0 { // the subject has just been deleted
+				return sr.SubjectSchema{}, nil
+			}
+			return found, err
 		})
 		if err != nil {
 			return nil, err
 		}
 		for i, v := range found {
-			name := wanted[i].Subject
-			versions[name], isWanted[sr.SubjectVersion{Subject: name, Version: v.Version}] = append(versions[name], v), true
+			if name := wanted[i].Subject; v.Version > 0 {
+				versions[name], isWanted[sr.SubjectVersion{Subject: name, Version: v.Version}] = append(versions[name], v), true
+			}
 		}
 		wanted = nil
 		for _, v := range found {

@@ -46,6 +46,10 @@ func (p *planner) checkPasswords(ctx context.Context, credentials map[string]man
 		if err != nil {
 			p.problem(userRef(principal).With("password"), err)
 		}
+		if source.IsBlank() && len(credentials[name]) > 0 {
+			blank := fmt.Errorf("%s is empty: give it the password, or remove it to keep the present one", source.Source())
+			p.unready = append(p.unready, p.want.Problem(userRef(principal).With("password"), blank))
+		}
 		w := &password{text: text, isWrong: source.IsNew}
 		if all[name] = w; text != "" && !p.onlyCompares {
 			logins.Go(func() error { return p.test(ctx, name, w, sortedKeys(credentials[name])) })
@@ -65,7 +69,7 @@ func (p *planner) checkPasswords(ctx context.Context, credentials map[string]man
 		}
 	}
 	if len(unread) > 0 {
-		p.notef("These users keep their passwords, because their variables or files are not set: %s.", units.Some(unread))
+		p.notef("These users keep their passwords, because their variables or files have none: %s.", units.Some(unread))
 	}
 	if len(untested) > 0 {
 		p.notef("These users keep their passwords, because this listener has no SCRAM to test them with: %s. "+
@@ -125,7 +129,10 @@ type credential struct {
 func (p *planner) compareCredentials(action Action, principal string, have manage.Credentials, w *password) {
 	ref, want, name := userRef(principal), p.want.Users[principal], scramName(principal)
 	if want.Absent && len(have) > 0 {
-		p.change(action, ref).Values = []Value{{Key: "password", Old: new(hidden)}}
+		c := p.change(action, ref)
+		if c.Values = []Value{{Key: "password", Old: new(hidden)}}; p.want.Partial {
+			c.causef("Its ACLs stay until quire acl remove --all removes them.")
+		}
 		p.refuseOwnLogin(ref, name, "this deletes")
 		for round, mechanism := range sortedKeys(have) {
 			p.work.oldCredentials[round] = append(p.work.oldCredentials[round], credential{user: name, mechanism: mechanism})

@@ -177,7 +177,8 @@ func (c *Change) causef(format string, args ...any) {
 	c.Consequences = append(c.Consequences, fmt.Sprintf(format, args...))
 }
 
-// identify hashes only the number of digits of a count, because records age while a person reads the plan.
+// identify hashes only the number of digits of a count, because records age while a person reads the plan. It leaves out the new
+// credentials of existing users, which no reviewer without the passwords can see.
 func (p *planner) identify(ctx context.Context) error {
 	var text []byte
 	if p.admin != nil {
@@ -188,7 +189,14 @@ func (p *planner) identify(ctx context.Context) error {
 		text = []byte(cluster.ClusterID)
 	}
 	for _, c := range p.Changes {
-		text = fmt.Appendf(text, "%q %q %q %q", c.Action, c.ref(), c.identity, c.lines())
+		reviewed := *c
+		if c.Kind == declared.UserKind && c.Action == Update {
+			reviewed.Values = slices.DeleteFunc(slices.Clone(c.Values), func(v Value) bool { return v.Old != nil })
+			if len(reviewed.lines()) == 0 {
+				continue
+			}
+		}
+		text = fmt.Appendf(text, "%q %q %q %q", c.Action, c.ref(), c.identity, reviewed.lines())
 		for _, d := range c.Deletions {
 			digits := 0
 			if d.Records != nil && *d.Records > 0 {

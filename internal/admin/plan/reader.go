@@ -77,25 +77,28 @@ func (r *reader) isQuire(ctx context.Context) (bool, error) {
 
 // topics describes the named topics with the caller's rights on them, or for nil all that the caller may describe.
 // One that does not exist has an error code.
-func (r *reader) topics(ctx context.Context, names []string) (map[string]*kmsg.MetadataResponseTopic, error) {
+func (r *reader) topics(ctx context.Context, names []string) (topics map[string]*kmsg.MetadataResponseTopic, _ error) {
 	req := client.NewMetadataRequest(names)
 	req.IncludeTopicAuthorizedOperations = names != nil
-	resp, err := client.Call[*kmsg.MetadataResponse](ctx, r.admin, "describeTopics", req)
-	if err != nil {
-		return nil, err
-	}
-	topics := make(map[string]*kmsg.MetadataResponseTopic, len(resp.Topics))
-	for i, t := range resp.Topics {
-		if t.Topic != nil {
-			topics[*t.Topic] = &resp.Topics[i]
+	err := client.Retry{}.Do(ctx, func() error {
+		resp, err := client.Call[*kmsg.MetadataResponse](ctx, r.admin, "describeTopics", req)
+		if err != nil {
+			return err
 		}
-	}
-	for _, name := range names {
-		if topics[name] == nil {
-			return nil, fmt.Errorf("the broker did not describe topic %s", name)
+		topics = make(map[string]*kmsg.MetadataResponseTopic, len(resp.Topics))
+		for i, t := range resp.Topics {
+			if t.Topic != nil {
+				topics[*t.Topic] = &resp.Topics[i]
+			}
 		}
-	}
-	return topics, nil
+		for _, name := range names {
+			if t := topics[name]; t == nil || t.ErrorCode == kerr.LeaderNotAvailable.Code { // as from a broker that is behind
+				return client.Transientf("the broker cannot tell yet whether topic %s exists", name)
+			}
+		}
+		return nil
+	})
+	return topics, err
 }
 
 func (r *reader) visibleTopics(ctx context.Context) (map[string]*kmsg.MetadataResponseTopic, error) {

@@ -107,6 +107,9 @@ func (p *planner) compareACLs(action Action, principal string) {
 	c.addRights(Create, added)
 	c.addRights(Delete, removed)
 	p.work.newACLs, p.work.oldACLs = append(p.work.newACLs, added...), append(p.work.oldACLs, removed...)
+	if slices.ContainsFunc(removed, isDenial) && !want.Absent {
+		c.causef("Without a denial, it may do all that any ACL allows there.")
+	}
 	allowsRead := func(typ kmsg.ACLResourceType) func(client.ACL) bool {
 		return func(a client.ACL) bool {
 			reads := a.Operation == acl.Read || (a.Operation == kmsg.ACLOperationAll && typ == acl.Group)

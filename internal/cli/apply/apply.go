@@ -78,6 +78,9 @@ func (r run) run(ctx context.Context, cluster plan.Cluster, want *declared.Set) 
 	} else {
 		err = writePlan(r.env.Stdout, p, cluster.Address())
 	}
+	if err == nil && !onlyShows && p.Ready() != nil {
+		err = fmt.Errorf("%w\nNothing was changed.", p.Ready())
+	}
 	switch {
 	case err != nil || len(p.Changes) == 0:
 		return err
@@ -112,9 +115,6 @@ func writePlan(w io.Writer, p *plan.Plan, address string) error {
 }
 
 func (r run) confirm(ctx context.Context, p *plan.Plan) error {
-	if err := p.Ready(); err != nil {
-		return fmt.Errorf("%w\nNothing was changed.", err)
-	}
 	if p.DeletesRecords() && !*r.deleteRecords {
 		return errors.New("the plan deletes records, which needs --delete-records; nothing was changed")
 	}

@@ -251,6 +251,8 @@ func prepare(t *testing.T, dir string) (controller int) {
 		"offsets.json":                          `{"version": 1, "partitions": [{"topic": "trimmed", "partition": 0, "offset": -1}]}`,
 		"before/etc/quire/cluster/cluster.json": podSpec,
 		"after/etc/quire/cluster/cluster.json":  podSpec,
+		"apply/etc/quire/cluster/cluster.json":  podSpec,
+		"apply/etc/quire/apply/topics.yaml":     "topics: {charted: {}}",
 		"stop/etc/quire/cluster/cluster.json":   podSpec,
 	} {
 		path := filepath.Join(dir, name)

@@ -110,6 +110,7 @@ var rows = []row{
 	{command: "container kafka-ready", args: "-b $SERVERS 3 $TIMEOUT", bound: own},
 	{command: "kubernetes before-upgrade", args: "--root $DIR/before --timeout $TIMEOUT", bound: own},
 	{command: "kubernetes after-upgrade", args: "--root $DIR/after --timeout $TIMEOUT", bound: own},
+	{command: "kubernetes apply", args: "--root $DIR/apply --timeout $TIMEOUT", bound: own},
 	// The nodes do not serve the probes of pods, so none can be asked for its turn.
 	{command: "kubernetes pre-stop", args: "--root $DIR/stop --timeout $TIMEOUT", bound: own, answer: "may just have stopped"},
 

@@ -7,7 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quire-log/quire/internal/admin/declared"
 	"github.com/quire-log/quire/internal/admin/plan"
+	"github.com/quire-log/quire/internal/testing/clitest"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/quiretest"
 )
@@ -34,7 +36,7 @@ func TestAPlanCountsWhatItDeletes(t *testing.T) {
 		"topics: {a: {absent: true}}":                                   "all records of a: up to 4 records",
 		"topics: {a: {retention: 30d, compact: true}}":                  "whose key has a later record: up to 4",
 		"topics: {table: {compact: true, retention: 7d}}":               "older than 7d: up to 1 record",
-		"topics: {b: {configs: {retention.bytes: 1}}}":                  "beyond 1 in a partition: about 1 record",
+		"topics: {b: {configs: {retention.bytes: 1}}}":                  "beyond 1B in a partition: about 1 record",
 		"cluster: {log.retention.ms: 1d}":                               "records of b that are older than 1d: up to 1 record",
 		"topics: {a: {retention: 60d}}":                                 "not !",
 		"topics: {table: {compact: true, configs: {retention.ms: 1s}}}": "not !",
@@ -148,6 +150,15 @@ func TestPasswords(t *testing.T) {
 	s.expect(t, "users: {shop: {password: {env: first}}}", nothing, "not Note")
 	s.expect(t, "users: {shop: {password: {env: UNSET}}}", nothing, "keep their passwords")
 	s.expect(t, "users: {shop: {password: {env: second}}}", "password: [hidden] -> another", "not second")
+	reviewed := s.plan(t, "{users: {shop: {password: {env: UNSET}}}, topics: {a: {}}}")
+	if merged := s.plan(t, "{users: {shop: {password: {env: second}}}, topics: {a: {}}}"); merged.ID != reviewed.ID {
+		t.Error("a new password has changed the plan's id")
+	}
+	blank := parse(t, "users: {shop: {}}")
+	blank.Users["User:shop"] = declared.User{Password: &declared.Password{File: clitest.File(t, "password", "\n")}}
+	if err := must.Get(plan.Make(t.Context(), s.Cluster, blank)).Apply(t.Context()); err == nil {
+		t.Error("an empty password was applied")
+	}
 	s.apply(t, "users: {shop: {password: {env: second}}}")
 	_, withOld := c.logIn("shop", "first")
 	if _, withNew := c.logIn("shop", "second"); withOld == nil || withNew != nil {
