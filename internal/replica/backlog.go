@@ -58,13 +58,14 @@ func (item *fetchItem) noteCatchUp() {
 
 // partitionMaxBytes keeps a backlog out of the rounds for which clients wait. In its own rounds it asks for a whole step if the link
 // is quick enough, because steps take turns, and small ones would leave an idle disk unused. keeps I26
-func (f *fetcher) partitionMaxBytes(p *Partition) int32 {
-	usual := f.m.o.Fetch.PartitionMaxBytes
+func (f *fetcher) partitionMaxBytes(item *fetchItem) int32 {
+	p, usual := item.p, f.m.o.Fetch.PartitionMaxBytes
 	if f.key.lane != backlogLane && !p.mayBeAwaited() {
 		return min(peekBytes, usual)
 	}
 	if pacer := f.pacerOf(p); pacer != nil {
-		return max(usual, int32(min(pacer.Next().Bytes, f.linkBytes)))
+		item.step = pacer.Next()
+		return max(usual, int32(min(item.step.Bytes, f.linkBytes)))
 	}
 	return usual
 }
@@ -115,6 +116,9 @@ func (f *fetcher) pacerOf(p *Partition) *vfs.Pacer {
 func (f *fetcher) applyInSteps(ctx context.Context, pacer *vfs.Pacer, parts []fetchedPart) {
 	for len(parts) > 0 {
 		step := pacer.Next()
+		if planned := parts[0].item.step; planned.Bytes > max(step.Bytes, int64(f.m.o.Fetch.PartitionMaxBytes)) {
+			step = planned // a part is not split, and as one of the pacer's smallest steps it would make the disk's latency look long
+		}
 		count, bytes := firstParts(parts, step.Bytes)
 		step.Begin()
 		for _, part := range parts[:count] {
