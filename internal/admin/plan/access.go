@@ -106,8 +106,8 @@ var stranger = auth.Principal{Type: auth.UserType, Name: "\x00"}
 
 // mayBeOpen reports whether allow.everyone.if.no.acl.found may be true. A broker lists that key where it is set, but hides its value.
 func (p *planner) mayBeOpen(ctx context.Context) (bool, error) {
-	entries, err := p.brokerConfigs(ctx)
-	isListed := slices.ContainsFunc(entries, func(e kmsg.DescribeConfigsResponseResourceConfig) bool {
+	brokers, err := p.brokerConfigs(ctx)
+	isListed := err == nil && slices.ContainsFunc(brokers[0].entries, func(e kmsg.DescribeConfigsResponseResourceConfig) bool {
 		return e.Name == "allow.everyone.if.no.acl.found"
 	})
 	if !isListed && !client.IsDenied(err) {
@@ -230,12 +230,35 @@ func (p *planner) firstLoss(a access, who auth.Principal, hosts map[netip.Addr]b
 	return need{}, false
 }
 
+// missesNoTopic is true only if the caller can be shown to see every topic, whatever its name.
+func (p *planner) missesNoTopic(ctx context.Context) (bool, error) {
+	if seesAll, err := p.seesAllTopics(ctx); !seesAll {
+		return false, err
+	}
+	byPrincipal, err := p.acls(ctx)
+	if client.IsDenied(err) {
+		return false, nil
+	} else if err != nil {
+		return false, err
+	}
+	all := slices.Concat(slices.Collect(maps.Values(byPrincipal))...)
+	authorizer, err := authorizerOf(all, false)
+	self := auth.Principal{Type: auth.UserType, Name: p.ownUser()}
+	mayHide := slices.ContainsFunc(all, func(one client.ACL) bool {
+		isAboutCaller := self.Name == "" || one.Principal == "User:"+self.Name || one.Principal == "User:*"
+		isHidden := !access{before: authorizer}.had(self, netip.Addr{}, need{acl.Describe, acl.Topic, one.Name})
+		isDeniedSomewhere := isAboutCaller && isDenial(one) && (one.Operation == acl.Describe || one.Operation == kmsg.ACLOperationAll)
+		return one.Type == acl.Topic && (isHidden || isDeniedSomewhere)
+	})
+	return !mayHide || p.cluster.AsSuperUser || (self.Name != "" && p.isSuperUser(ctx, self.Name)), err
+}
+
 // noteOpened names the resources that lose their last ACL while allow.everyone.if.no.acl.found is true.
 func (p *planner) noteOpened(a access) {
 	isNoted := map[need]bool{}
 	for _, old := range p.work.oldACLs {
 		n := need{acl.Describe, old.Type, old.Name}
-		if !isNoted[n] && !isDenial(old) && !a.had(stranger, netip.Addr{}, n) && a.has(stranger, netip.Addr{}, n) {
+		if !isNoted[n] && !a.had(stranger, netip.Addr{}, n) && a.has(stranger, netip.Addr{}, n) {
 			isNoted[n] = true
 			p.changed[userRef(old.Principal)].causef("Everybody may then have access to %s, as to any resource without an ACL "+
 				"if allow.everyone.if.no.acl.found is true.", declared.ResourceName(n.resource, n.name))

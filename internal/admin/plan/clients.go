@@ -30,7 +30,12 @@ func (p *planner) noteClients(ctx context.Context, a access) {
 	if report.Truncated || len(report.Missing) > 0 {
 		p.notef("Not every broker has listed all its clients, so this may affect more.")
 	}
-	isSuperUser := map[string]bool{}
+	isSuperUser, transactionalIDs := map[string]bool{}, map[string]bool{}
+	for _, changed := range slices.Concat(p.work.oldACLs, p.work.newACLs) {
+		if changed.Type == acl.TransactionalID {
+			transactionalIDs[changed.Name] = true
+		}
+	}
 	for _, row := range report.Clients {
 		if row.ID == probeClientID {
 			continue
@@ -44,7 +49,7 @@ func (p *planner) noteClients(ctx context.Context, a access) {
 				c.causef("%s uses this topic.", clientName(row))
 			}
 		}
-		lost := a.lostBy(row)
+		lost := a.lostBy(row, transactionalIDs)
 		if _, asked := isSuperUser[row.User]; len(lost) > 0 && !asked {
 			isSuperUser[row.User] = p.isSuperUser(ctx, row.User)
 		}
@@ -78,9 +83,14 @@ func clientName(row clients.Row) string {
 	return "The running " + name
 }
 
-// lostBy lists what a client does now, and will be denied.
-func (a access) lostBy(row clients.Row) (lost []string) {
+// lostBy lists what a client does now, and will be denied. No broker tells its transactional id, so a producer may have any.
+func (a access) lostBy(row clients.Row, transactionalIDs map[string]bool) (lost []string) {
 	var uses []need
+	if slices.ContainsFunc(row.Topics, func(t clients.Topic) bool { return t.Writes }) {
+		for _, id := range sortedKeys(transactionalIDs) {
+			uses = append(uses, need{acl.Write, acl.TransactionalID, id})
+		}
+	}
 	for _, t := range row.Topics {
 		if t.Writes {
 			uses = append(uses, need{acl.Write, acl.Topic, t.Name})

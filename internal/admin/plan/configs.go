@@ -55,22 +55,26 @@ func difference(have configs, want declared.Configs, exact bool) declared.Config
 // defaults are the broker configs before and after the plan.
 type defaults struct{ before, after config.Layers }
 
-// defaults returns nil if the caller may not describe a broker.
-func (p *planner) defaults(ctx context.Context) (*defaults, error) {
-	before, err := p.layers(ctx)
+// defaults returns those of each broker, or none if the caller may not describe a broker.
+func (p *planner) defaults(ctx context.Context) ([]defaults, error) {
+	return p.brokerDefaults.get(func() ([]defaults, error) { return p.readDefaults(ctx) })
+}
+
+func (p *planner) readDefaults(ctx context.Context) (all []defaults, _ error) {
+	brokers, err := p.brokerConfigs(ctx)
 	if client.IsDenied(err) {
 		return nil, nil
-	} else if err != nil {
-		return nil, err
 	}
-	after := before
-	after.DynamicDefault = maps.Clone(before.DynamicDefault)
-	for key, value := range p.work.settings {
-		if delete(after.DynamicDefault, key); value != nil {
-			after.DynamicDefault[key] = *value
+	for _, broker := range brokers {
+		d := defaults{broker.layers(), broker.layers()}
+		for key, value := range p.work.settings {
+			if delete(d.after.DynamicDefault, key); value != nil {
+				d.after.DynamicDefault[key] = *value
+			}
 		}
+		all = append(all, d)
 	}
-	return &defaults{before, after}, nil
+	return all, err
 }
 
 // inherited returns the value that a thing has without one of its own, or nil if there is none.
@@ -109,11 +113,11 @@ func (p *planner) showConfigs(ctx context.Context, c *Change, have configs, chan
 		}
 		byDefault := have.effective(key)
 		if isUnknown := v.New == nil || (v.Old == nil && byDefault == nil); isUnknown && c.Action == Update && !p.onlyCompares {
-			d, err := p.defaults(ctx)
+			all, err := p.defaults(ctx)
 			if byDefault = nil; err != nil {
 				return err
-			} else if d != nil {
-				byDefault = inherited(c.Kind, key, d.after)
+			} else if len(all) > 0 {
+				byDefault = inherited(c.Kind, key, all[0].after)
 			}
 		}
 		if byDefault != nil && (v.Old == nil || v.New == nil) {

@@ -6,7 +6,7 @@
 //	I3  after each request of Apply, no topic can lose a record that the plan does not name
 //	I4  after each request of Apply, an operation that is allowed before and after the plan is allowed, and one that is denied
 //	    before and after it is denied
-//	I5  wherever Apply is interrupted, a new plan has the rest. After Apply has succeeded, a new plan is empty
+//	I5  wherever Apply is interrupted, a new plan has the rest. After Apply has succeeded, a new plan is empty at every broker
 //	I6  a plan of files leaves its caller every right that the next plan needs
 //	I7  the requests for topics, ACLs, quotas and groups are batches. Only subjects and passwords take requests of their own
 //	I8  no plan and no error contains a password

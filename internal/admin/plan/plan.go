@@ -32,6 +32,8 @@ type Plan struct {
 	Changes []*Change `json:"changes"`
 	// Notes are about what stays as it is, or could not be checked.
 	Notes []string `json:"notes"`
+	// Differs is true if there are changes, or a difference that only a note can name.
+	Differs bool `json:"differs"`
 
 	cluster Cluster
 	want    *declared.Set
@@ -87,7 +89,7 @@ type Right struct {
 
 // A Deletion names records of a topic that go because of a change, at once or later.
 type Deletion struct {
-	// Topic is "" for the topics that the caller may not describe.
+	// Topic is "" for any topics that the caller may not describe.
 	Topic string `json:"topic"`
 	// Which completes "the records", as in "that are older than 1d". It is "" for all.
 	Which string `json:"which"`
@@ -109,8 +111,13 @@ type planner struct {
 	problems []error
 	// needs has the rights without which the next plan could not be made.
 	needs []need
+	// existing has the topics that were read.
+	existing []topic
 	// aclsBefore is by principal. It is nil if no user is declared, or the cluster has no authorizer.
-	aclsBefore map[string][]client.ACL
+	aclsBefore     map[string][]client.ACL
+	brokerDefaults lazily[[]defaults]
+	// inheritances has what the topics of each broker inherit. Brokers that agree have one.
+	inheritances lazily[[]inheritance]
 	// withdraws means that the changes of ACLs can take a right from somebody.
 	withdraws bool
 	// changed has each change of the plan.
@@ -134,7 +141,7 @@ func (p *planner) make(ctx context.Context) (*Plan, error) {
 		p.compareSettings, p.compareTopics, p.compareSchemas, p.compareUsers, p.compareQuotas, p.compareGroups,
 	}
 	if !p.onlyCompares {
-		comparisons = append(comparisons, p.validate, p.checkAccess, p.identify)
+		comparisons = append(comparisons, p.checkStandby, p.validate, p.checkAccess, p.noteDemands, p.identify)
 	}
 	for _, compare := range comparisons {
 		if err := compare(ctx); err != nil {
@@ -166,7 +173,7 @@ func (p *planner) notef(format string, args ...any) {
 func (p *planner) change(action Action, of declared.Ref) *Change {
 	if p.changed[of] == nil {
 		p.changed[of] = &Change{Action: action, Kind: of.Kind, Name: of.Name}
-		p.Changes = append(p.Changes, p.changed[of])
+		p.Changes, p.Differs = append(p.Changes, p.changed[of]), true
 	}
 	return p.changed[of]
 }
@@ -220,34 +227,4 @@ func (p *Plan) Recheck(ctx context.Context) error {
 		return ErrStale
 	}
 	return err
-}
-
-// Ready returns what Apply lacks. A plan that is only shown can do without it.
-func (p *Plan) Ready() error { return declared.Join(p.unready) }
-
-// Apply makes the changes, including those that delete records, and waits until a broker shows them all. keeps I5
-func (p *Plan) Apply(ctx context.Context) error {
-	if err := p.Ready(); err != nil || len(p.Changes) == 0 {
-		return err
-	}
-	for _, step := range p.work.steps() {
-		if err := step(ctx, sender{Admin: p.cluster.Admin, want: p.want}); err != nil {
-			return fmt.Errorf("%w\nOnly a part of the plan may be applied. The same command completes it", err)
-		}
-	}
-	err := client.Retry{}.Do(ctx, func() error {
-		rest := newPlanner(p.cluster, p.want)
-		rest.onlyCompares = true
-		if _, err := rest.make(ctx); err != nil {
-			return client.Transient(err)
-		}
-		if len(rest.Changes) > 0 {
-			return client.Transientf("%v still differs", rest.Changes[0].ref())
-		}
-		return nil
-	})
-	if err != nil {
-		return fmt.Errorf("the cluster has accepted all changes, but does not show them: %w", err)
-	}
-	return nil
 }

@@ -7,7 +7,6 @@ import (
 	"io"
 	"net/url"
 	"slices"
-	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -27,7 +26,7 @@ type reader struct {
 	admin *client.Admin
 
 	description lazily[*kmsg.DescribeClusterResponse]
-	broker      lazily[[]kmsg.DescribeConfigsResponseResourceConfig]
+	brokers     lazily[[]configs]
 	quire       lazily[bool]
 	allTopics   lazily[map[string]*kmsg.MetadataResponseTopic]
 	moving      lazily[map[client.TopicPartition]int]
@@ -212,53 +211,64 @@ func (r *reader) configs(ctx context.Context, kind declared.Kind, names []string
 	return all, nil
 }
 
-// brokerConfigs describes one broker, and takes the others to have the same file.
-func (r *reader) brokerConfigs(ctx context.Context) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
-	return r.broker.get(func() ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
-		cluster, err := r.describeCluster(ctx)
+func (r *reader) answeringBrokers(ctx context.Context) (ids []int32, _ error) {
+	cluster, err := r.describeCluster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, b := range cluster.Brokers {
+		ids = append(ids, b.NodeID)
+	}
+	slices.Sort(ids)
+	silent := r.admin.SilentBrokers(ctx, ids)
+	return slices.DeleteFunc(ids, func(id int32) bool { return slices.Contains(silent, id) }), nil
+}
+
+// brokerConfigs describes each broker that answers, with synonyms. There is at least one.
+func (r *reader) brokerConfigs(ctx context.Context) ([]configs, error) {
+	return r.brokers.get(func() (all []configs, _ error) {
+		ids, err := r.answeringBrokers(ctx)
 		if err != nil {
 			return nil, err
 		}
-		var ids []int32
-		for _, b := range cluster.Brokers {
-			ids = append(ids, b.NodeID)
+		for _, id := range ids {
+			req := kmsg.NewPtrDescribeConfigsRequest()
+			req.IncludeSynonyms = true
+			name := fmt.Sprint(id)
+			req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: name}}
+			resp, err := client.Call[*kmsg.DescribeConfigsResponse](ctx, r.admin, "describeConfigs", req)
+			if err != nil {
+				return nil, err
+			}
+			for _, one := range resp.Resources {
+				if err := client.BrokerError(one.ErrorCode, one.ErrorMessage); err != nil {
+					return nil, client.Needs(err, "DescribeConfigs on the cluster")
+				}
+				all = append(all, configs{kind: declared.ClusterKind, entries: one.Configs})
+			}
 		}
-		silent := r.admin.SilentBrokers(ctx, ids)
-		if ids = slices.DeleteFunc(ids, func(id int32) bool { return slices.Contains(silent, id) }); len(ids) == 0 {
-			return nil, errors.New("no broker answers")
+		if len(all) == 0 {
+			return nil, errors.New("no broker has described its configs")
 		}
-		req := kmsg.NewPtrDescribeConfigsRequest()
-		req.IncludeSynonyms = true
-		name := strconv.Itoa(int(slices.Min(ids)))
-		req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: name}}
-		resp, err := client.Call[*kmsg.DescribeConfigsResponse](ctx, r.admin, "describeConfigs", req)
-		if err != nil {
-			return nil, err
-		}
-		if len(resp.Resources) != 1 {
-			return nil, fmt.Errorf("broker %s did not describe its configs", name)
-		}
-		err = client.BrokerError(resp.Resources[0].ErrorCode, resp.Resources[0].ErrorMessage)
-		return resp.Resources[0].Configs, client.Needs(err, "DescribeConfigs on the cluster")
+		return all, nil
 	})
 }
 
-// layers returns the broker configs from which topics and groups inherit.
-func (r *reader) layers(ctx context.Context) (config.Layers, error) {
+// layers returns the configs of a broker from which topics and groups inherit.
+func (c configs) layers() config.Layers {
 	l := config.Layers{DynamicBroker: map[string]string{}, DynamicDefault: map[string]string{}, Static: map[string]string{}}
 	bySource := map[kmsg.ConfigSource]map[string]string{
 		kmsg.ConfigSourceDynamicBrokerConfig: l.DynamicBroker, kmsg.ConfigSourceDynamicDefaultBrokerConfig: l.DynamicDefault,
 		kmsg.ConfigSourceStaticBrokerConfig: l.Static,
 	}
-	entries, err := r.brokerConfigs(ctx)
-	for _, e := range entries {
+	for _, e := range c.entries {
 		for _, s := range e.ConfigSynonyms {
 			if layer := bySource[s.Source]; layer != nil && s.Value != nil {
 				layer[s.Name] = *s.Value
 			}
 		}
 	}
-	return l, err
+	return l
 }
 
 // acls returns all ACLs by principal. The map is nil if the cluster has no authorizer.

@@ -3,6 +3,8 @@ package plan
 import (
 	"context"
 	"fmt"
+	"maps"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,13 +21,69 @@ import (
 
 const (
 	policyKey, ageKey, sizeKey, lagKey = "cleanup.policy", "retention.ms", "retention.bytes", "min.compaction.lag.ms"
-	tieredKey, dropTierKey             = "remote.storage.enable", "remote.log.delete.on.disable"
+	tieredKey, dropTierKey, exactKey   = "remote.storage.enable", "remote.log.delete.on.disable", "retention.exact"
 )
 
 // retentionKeys are the topic configs for which manage.CanDelete can be true.
 var retentionKeys = []string{
 	policyKey, ageKey, sizeKey, lagKey, tieredKey, dropTierKey,
-	"retention.exact", "retention.hold.groups", "retention.hold.max.ms", "retention.hold.max.bytes",
+	exactKey, "retention.hold.groups", "retention.hold.max.ms", "retention.hold.max.bytes",
+}
+
+// diskKey is the one broker config that deletes records without a topic config of its own.
+const diskKey = "retention.disk.percent"
+
+// ConcernsRetention is false if no config of a Set can delete records, whatever the cluster has.
+func ConcernsRetention(want *declared.Set) bool {
+	for _, t := range want.Topics {
+		if slices.ContainsFunc(retentionKeys, func(key string) bool { _, listed := t.Configs[key]; return listed }) {
+			return true
+		}
+	}
+	return concernRetention(want.Settings)
+}
+
+func concernRetention(settings declared.Configs) bool {
+	_, limitsDisks := settings[diskKey]
+	return limitsDisks || slices.ContainsFunc(config.Topic(), func(o config.Option) bool {
+		isListed := func(key string) bool { _, listed := settings[key]; return listed }
+		return slices.Contains(retentionKeys, o.Key) && slices.ContainsFunc(o.Broker, isListed)
+	})
+}
+
+// An inheritance has the defaults of the retentionKeys on a broker, before and after the plan. One that is not known is missing.
+type inheritance struct {
+	was, will map[string]*string
+	// diskPercent is the new value of diskKey, if that deletes more than the old one.
+	diskPercent string
+}
+
+// inheritancesOfBrokers returns at least one.
+func (p *planner) inheritancesOfBrokers(ctx context.Context) ([]inheritance, error) {
+	return p.inheritances.get(func() (all []inheritance, _ error) {
+		brokers, err := p.defaults(ctx)
+		for _, d := range brokers {
+			one := inheritance{was: map[string]*string{}, will: map[string]*string{}}
+			for _, key := range retentionKeys {
+				one.was[key], one.will[key] = inherited(declared.TopicKind, key, d.before), inherited(declared.TopicKind, key, d.after)
+			}
+			if was, will := d.before.Of(diskKey).Float(), d.after.Of(diskKey).Float(); will > 0 && (was == 0 || will < was) {
+				one.diskPercent = strconv.FormatFloat(will, 'f', -1, 64)
+			}
+			if !slices.ContainsFunc(all, func(other inheritance) bool { return reflect.DeepEqual(one, other) }) {
+				all = append(all, one)
+			}
+		}
+		if len(all) == 0 { // assume the worst of the defaults for which manage.CanDelete does not
+			all = []inheritance{{will: map[string]*string{lagKey: new("0"), exactKey: new("true")}}}
+		}
+		return all, err
+	})
+}
+
+// changes reports whether the default of a key is known to change.
+func (i inheritance) changes(key string) bool {
+	return i.was != nil && !isSame(i.was[key], i.will[key])
 }
 
 // A retention has the values of a topic's retentionKeys. One is nil if it has none, or if the default that follows is not known.
@@ -34,42 +92,46 @@ type retention struct {
 	// differs has the keys whose value changes, or may.
 	differs map[string]bool
 	// inherited has the keys that the topic will inherit, and whose defaults change.
-	inherited []string
+	inherited   []string
+	diskPercent string
 }
 
+// retentionOf returns that on the first broker on which the topic loses records, if there is one.
 func (p *planner) retentionOf(ctx context.Context, t topic, changes declared.Configs) (r retention, err error) {
-	r.before, r.after = map[string]*string{}, map[string]*string{}
+	brokers := []inheritance{{}}
+	resets := func(key string) bool { value, isChanged := changes[key]; return isChanged && value == nil }
+	if concernRetention(p.work.settings) || slices.ContainsFunc(retentionKeys, resets) {
+		brokers, err = p.inheritancesOfBrokers(ctx)
+	}
+	for _, broker := range brokers {
+		if r = broker.retentionOf(t, changes); r.loss(t, nil) != nil {
+			break
+		}
+	}
+	return r, err
+}
+
+func (i inheritance) retentionOf(t topic, changes declared.Configs) retention {
+	r := retention{before: map[string]*string{}, after: map[string]*string{}, differs: map[string]bool{}, diskPercent: i.diskPercent}
 	own := t.configs.own()
 	for _, key := range retentionKeys {
 		value, isChanged := changes[key]
-		r.before[key], r.after[key] = t.configs.effective(key), value
-		if !isChanged {
+		if r.before[key] = t.configs.effective(key); own[key] == nil && i.changes(key) {
+			r.before[key] = i.was[key]
+		}
+		switch inherits := value == nil && (isChanged || own[key] == nil); {
+		case inherits && i.changes(key):
+			r.after[key], r.inherited = i.will[key], append(r.inherited, key)
+		case inherits && isChanged:
+			r.after[key] = i.will[key]
+		case isChanged:
+			r.after[key] = value
+		default:
 			r.after[key] = r.before[key]
 		}
-		staysOwn := value != nil || (!isChanged && own[key] != nil)
-		if staysOwn || (!isChanged && len(p.work.settings) == 0) {
-			continue
-		}
-		d, err := p.defaults(ctx)
-		if err != nil {
-			return r, err
-		} else if d == nil {
-			continue
-		}
-		was, will := inherited(declared.TopicKind, key, d.before), inherited(declared.TopicKind, key, d.after)
-		if !isSame(was, will) {
-			r.inherited = append(r.inherited, key)
-		}
-		if isChanged || !isSame(was, will) {
-			r.after[key] = will
-		}
-	}
-	r.differs = map[string]bool{}
-	for _, key := range retentionKeys {
-		_, isChanged := changes[key]
 		r.differs[key] = !isSame(r.before[key], r.after[key]) || (isChanged && t.configs.err != nil)
 	}
-	return r, nil
+	return r
 }
 
 // has reports whether the topic's policy will, or may, include one.
@@ -94,17 +156,26 @@ func (r retention) risks() (keys []string) {
 
 // settingsCanDelete reports whether the changes of the cluster's settings can delete records of a topic with any policy.
 func (p *planner) settingsCanDelete(ctx context.Context) bool {
-	if len(p.work.settings) == 0 {
+	if !concernRetention(p.work.settings) {
 		return false
 	}
-	d, err := p.defaults(ctx)
-	if err != nil || d == nil { // comparing the topics reports the error
-		return true
-	}
-	return slices.ContainsFunc(retentionKeys, func(key string) bool {
-		was, will := inherited(declared.TopicKind, key, d.before), inherited(declared.TopicKind, key, d.after)
-		return was != nil && !isSame(was, will) && manage.CanDelete(key, &manage.Setting{Value: *was, Own: true}, will)
+	brokers, err := p.inheritancesOfBrokers(ctx) // comparing the topics reports the error
+	return err != nil || slices.ContainsFunc(brokers, func(i inheritance) bool {
+		return i.was == nil || i.diskPercent != "" || slices.ContainsFunc(retentionKeys, func(key string) bool {
+			return i.changes(key) && i.was[key] != nil && manage.CanDelete(key, &manage.Setting{Value: *i.was[key], Own: true}, i.will[key])
+		})
 	})
+}
+
+// changedDefaults returns the new defaults of the retentionKeys that change.
+func (p *planner) changedDefaults(ctx context.Context) (declared.Configs, error) {
+	if !concernRetention(p.work.settings) {
+		return nil, nil
+	}
+	brokers, err := p.inheritancesOfBrokers(ctx)
+	changed := maps.Clone(brokers[0].will)
+	maps.DeleteFunc(changed, func(key string, _ *string) bool { return !brokers[0].changes(key) })
+	return changed, err
 }
 
 func (p *planner) noteHiddenLoss() {
@@ -145,7 +216,7 @@ func (r retention) loss(t topic, c *Change) *loss {
 		l.which = append(l.which, fmt.Sprintf(which, declared.WithUnit(key, *r.after[key])))
 		return &n
 	}
-	keptLonger := gains("delete") || isRisk("retention.exact", "retention.hold.groups", "retention.hold.max.ms", "retention.hold.max.bytes")
+	keptLonger := gains("delete") || isRisk(exactKey, "retention.hold.groups", "retention.hold.max.ms", "retention.hold.max.bytes")
 	if keptLonger || isRisk(ageKey) {
 		l.age = limit(ageKey, "that are older than %s")
 	}
@@ -158,6 +229,9 @@ func (r retention) loss(t topic, c *Change) *loss {
 	}
 	if isRisk(tieredKey, dropTierKey) {
 		l.all, l.which = true, append(l.which, "that are in remote storage, once that is turned off")
+	}
+	if r.diskPercent != "" && r.has("delete") {
+		l.all, l.which = true, append(l.which, "that are the oldest while a log directory uses over "+r.diskPercent+"% of its volume")
 	}
 	if len(l.which) == 0 {
 		return nil

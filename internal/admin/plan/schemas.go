@@ -226,6 +226,7 @@ func (s *schemaPlanner) compareVersions(ctx context.Context) error {
 		case followsPending:
 			s.problemf(subjectRef(v.Subject), "an earlier version is not registered, and would now become the latest: remove it")
 		case v.Index == len(want.Versions)-1 && number != slices.Max(have):
+			s.Differs = true
 			s.notef("The declared schema is version %d of %s, and version %d is its latest. "+
 				"A registry does not register a schema twice; quire schema delete removes a version.", number, v.Subject, slices.Max(have))
 		}

@@ -68,7 +68,7 @@ func (v Value) side(value *string) string {
 func (d Deletion) String() string {
 	what := "all records of " + d.Topic
 	if d.Topic == "" {
-		return "This can delete records of topics that you may not describe."
+		return "This can delete records of any topics that you may not describe."
 	} else if d.Which != "" {
 		what = fmt.Sprintf("the records of %s %s", d.Topic, d.Which)
 	}

@@ -32,10 +32,13 @@ func (p *planner) compareTopics(ctx context.Context) error {
 		return err
 	}
 	p.createTopics(missing)
+	p.existing = existing
 	var losses []*loss
 	for _, t := range existing {
 		var l *loss
 		switch want, named := p.want.Topics[t.name]; {
+		case want.Absent && p.onlyCompares:
+			p.change(Delete, topicRef(t.name))
 		case want.Absent:
 			l, err = p.deleteTopic(ctx, t)
 		case named && p.isUnreadable(t.configs):
@@ -68,13 +71,13 @@ func (p *planner) compareTopics(ctx context.Context) error {
 // readTopics reads the declared topics, and all others too if a change of the cluster's defaults can delete their records.
 func (p *planner) readTopics(ctx context.Context) (existing []topic, missing []string, err error) {
 	found := map[string]*kmsg.MetadataResponseTopic{}
-	if p.settingsCanDelete(ctx) && !p.onlyCompares {
+	if !p.onlyCompares && p.settingsCanDelete(ctx) {
 		visible, err := p.visibleTopics(ctx)
 		if err != nil {
 			return nil, nil, err
 		}
 		maps.Copy(found, visible)
-		if seesAll, err := p.seesAllTopics(ctx); err != nil {
+		if seesAll, err := p.missesNoTopic(ctx); err != nil {
 			return nil, nil, err
 		} else if !seesAll {
 			p.noteHiddenLoss()
@@ -164,6 +167,13 @@ func (p *planner) deleteTopic(ctx context.Context, t topic) (*loss, error) {
 	if !allows(t.AuthorizedOperations, acl.Delete) && slices.ContainsFunc(manage.Supported[acl.Cluster], lacks) {
 		p.problem(topicRef(t.name), denied("Delete on topic "+t.name))
 	}
+	brokers, err := p.brokerConfigs(ctx)
+	if err != nil && !client.IsDenied(err) {
+		return nil, err
+	}
+	if len(brokers) > 0 && isSame(brokers[0].effective("delete.topic.enable"), new("false")) {
+		p.problemf(topicRef(t.name), "the cluster deletes no topic, because delete.topic.enable is false")
+	}
 	c := p.change(Delete, topicRef(t.name))
 	c.identity = string(t.TopicID[:])
 	p.work.oldTopics = append(p.work.oldTopics, t)
@@ -233,7 +243,7 @@ func (p *planner) compareLayout(ctx context.Context, t topic, want declared.Topi
 			"or copy it to a smaller topic with quire topic repartition", have)
 	}
 	differs := func(part kmsg.MetadataResponseTopicPartition) bool { return len(part.Replicas) != int(want.Replicas) }
-	if want.Replicas == 0 || !slices.ContainsFunc(t.Partitions, differs) {
+	if want.Replicas == 0 || p.onlyCompares || !slices.ContainsFunc(t.Partitions, differs) {
 		return nil
 	}
 	replicas, err := p.replicas(ctx, t.MetadataResponseTopic)

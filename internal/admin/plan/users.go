@@ -12,6 +12,7 @@ import (
 	"github.com/quire-log/quire/internal/admin/declared"
 	"github.com/quire-log/quire/internal/admin/manage"
 	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/security/acl"
 )
 
@@ -76,7 +77,31 @@ func (p *planner) compareUsers(ctx context.Context) (err error) {
 	if !allows(cluster.ClusterAuthorizedOperations, acl.Alter) {
 		p.problems = append(p.problems, fmt.Errorf("users and their rights: %w", denied("Alter on the cluster")))
 	}
+	if err := p.checkNetworks(ctx); err != nil {
+		return err
+	}
 	return p.hintAtTopics(ctx)
+}
+
+// checkNetworks refuses a host that is a network if the cluster's metadata cannot have one.
+func (p *planner) checkNetworks(ctx context.Context) error {
+	i := slices.IndexFunc(p.work.newACLs, func(a client.ACL) bool { return acl.IsNetwork(a.Host) })
+	if i < 0 {
+		return nil
+	}
+	req := kmsg.NewPtrApiVersionsRequest()
+	req.ClientSoftwareName, req.ClientSoftwareVersion = "quire-tools", client.KafkaVersion
+	versions, err := client.Call[*kmsg.ApiVersionsResponse](ctx, p.admin, "describeFeatures", req)
+	if err != nil {
+		return err
+	}
+	for _, f := range versions.FinalizedFeatures {
+		if a := p.work.newACLs[i]; f.Name == metadata.MetadataVersion && f.MaxVersionLevel < metadata.CIDRLevel {
+			p.problemf(userRef(a.Principal), "the host %s is a network, which needs metadata.version %s: see quire kafka-features",
+				a.Host, metadata.MetadataVersionName(metadata.CIDRLevel))
+		}
+	}
+	return nil
 }
 
 // hintsMax bounds the notes about names that may be misspelt, since each is compared with all others.

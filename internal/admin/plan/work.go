@@ -62,9 +62,9 @@ func (w *work) steps() []step {
 		inBatches(append(without(w.newACLs, newPermissions), newPermissions...), oneRecord, sender.createACLs),
 		inBatches(w.newCredentials[0], oneRecord, sender.alterCredentials),
 		inBatches(w.newCredentials[1], oneRecord, sender.alterCredentials),
-		inBatches(append(oldPermissions, without(w.oldACLs, oldPermissions)...), oneRecord, sender.deleteACLs),
 		inBatches(w.oldCredentials[0], oneRecord, sender.alterCredentials),
 		inBatches(w.oldCredentials[1], oneRecord, sender.alterCredentials),
+		inBatches(append(oldPermissions, without(w.oldACLs, oldPermissions)...), oneRecord, sender.deleteACLs),
 		inBatches(w.oldTopics, oneRecord, sender.deleteTopics),
 		w.schemas.delete,
 	})
@@ -75,7 +75,22 @@ func (p *planner) validate(ctx context.Context) error {
 	if len(p.problems) > 0 { // the cluster would repeat some
 		return nil
 	}
-	for _, step := range p.work.validated() {
+	// The cluster validates against its present defaults. So a new topic brings the planned ones along, as a changed one does anyway.
+	defaults, err := p.changedDefaults(ctx)
+	if err != nil {
+		return err
+	}
+	planned := p.work
+	planned.topicResets, planned.newTopics = nil, nil
+	for _, t := range p.work.newTopics {
+		for key, value := range defaults {
+			if p.want.Topics[t.Topic].Configs[key] == nil {
+				t.Configs = append(slices.Clip(t.Configs), kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: value})
+			}
+		}
+		planned.newTopics = append(planned.newTopics, t)
+	}
+	for _, step := range planned.validated() {
 		err := step(ctx, sender{Admin: p.admin, want: p.want, validateOnly: true})
 		if refused, ok := errors.AsType[refusals](err); ok {
 			p.problems = append(p.problems, refused...)

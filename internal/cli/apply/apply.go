@@ -69,7 +69,7 @@ func Command(env command.Env) *cobra.Command {
 func (r run) run(ctx context.Context, cluster plan.Cluster, want *declared.Set) error {
 	p, err := plan.Make(ctx, cluster, want)
 	if err != nil {
-		return fmt.Errorf("%w\nNothing was changed.", err)
+		return fmt.Errorf("%w\nNothing was changed", err)
 	}
 	onlyShows, messages := *r.dryRun || *r.check, r.env.Stdout
 	if *r.asJSON {
@@ -79,9 +79,11 @@ func (r run) run(ctx context.Context, cluster plan.Cluster, want *declared.Set) 
 		err = writePlan(r.env.Stdout, p, cluster.Address())
 	}
 	if err == nil && !onlyShows && p.Ready() != nil {
-		err = fmt.Errorf("%w\nNothing was changed.", p.Ready())
+		err = fmt.Errorf("%w\nNothing was changed", p.Ready())
 	}
 	switch {
+	case err == nil && len(p.Changes) == 0 && *r.check && p.Differs:
+		return command.Exit(exitDrift)
 	case err != nil || len(p.Changes) == 0:
 		return err
 	case r.planID != nil && *r.planID != p.ID:

@@ -56,7 +56,7 @@ func PreviewUser(ctx context.Context, env command.Env, a *client.Admin, principa
 
 // ConfirmDeletions returns nil if a change deletes no records, or the user agrees to its plan and that still holds afterwards.
 func ConfirmDeletions(ctx context.Context, env command.Env, a *client.Admin, want *declared.Set, yes bool) error {
-	if yes {
+	if yes || !plan.ConcernsRetention(want) {
 		return nil
 	}
 	p, err := plan.Make(ctx, plan.Cluster{Admin: a}, want)

@@ -93,7 +93,10 @@ func Config(env command.Env) *cobra.Command {
 			// Brokers describe Quire's own configs only where they are set. A user who may not describe configs has only the changes here.
 			described := len(settings) > len(changes)
 			for _, key := range keys {
-				o, _ := manage.TopicOption(key) // checked above
+				o, err := manage.TopicOption(key)
+				if err != nil {
+					return err
+				}
 				listed := slices.ContainsFunc(settings, func(s setting) bool { return s.Key == key })
 				if o.Own && described && !listed {
 					settings = append(settings, setting{key, o.Default, "default"})

@@ -7,8 +7,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/quire-log/quire/internal/admin/declared"
 	"github.com/quire-log/quire/internal/admin/plan"
+	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/testing/clitest"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/quiretest"
@@ -28,28 +31,58 @@ func TestAPlanCountsWhatItDeletes(t *testing.T) {
 	c.produce("admin", "b", 2*day, 0)
 	c.produce("admin", "table", 20*day, 0)
 	for text, want := range map[string]string{
-		"topics: {a: {retention: 5d}}":                                  "records of a that are older than 5d: up to 2 records",
-		"topics: {a: {retention: 25d}}":                                 "older than 25d. There are none now",
-		"topics: {a: {retention: default}}":                             "older than 7d: up to 2",
-		"topics: {a: {}}":                                               ":1: topic a: it has retention.ms: 30d, which the file omits",
-		"topics: {table: {}}":                                           "it has cleanup.policy: compact, which the file omits",
-		"topics: {a: {absent: true}}":                                   "all records of a: up to 4 records",
-		"topics: {a: {retention: 30d, compact: true}}":                  "whose key has a later record: up to 4",
-		"topics: {table: {compact: true, retention: 7d}}":               "older than 7d: up to 1 record",
-		"topics: {b: {configs: {retention.bytes: 1}}}":                  "beyond 1B in a partition: about 1 record",
-		"cluster: {log.retention.ms: 1d}":                               "records of b that are older than 1d: up to 1 record",
-		"topics: {a: {retention: 60d}}":                                 "not !",
-		"topics: {table: {compact: true, configs: {retention.ms: 1s}}}": "not !",
-		"cluster: {log.retention.ms: 60d}\ntopics: {a: {}}":             "30d -> 60d (default)\n0 to create",
-		"cluster: {log.retention.ms: 1d}\ntopics: {b: {retention: 7d}}": "not !",
-		"topics: {b: {partitions: 4}}":                                  "About 75% of the keys move",
-		"topics: {b: {replicas: 2}}":                                    "quire topic set-replication",
-		"topics: {gone: {absent: true}}":                                nothing,
-		"topics: {x.y: {}, x_y: {}}":                                    "collides",
-		"topics: {wide: {replicas: 3}}":                                 "refused: standard input:1: topic wide: ",
+		"topics: {a: {retention: 5d}}":                                      "records of a that are older than 5d: up to 2 records",
+		"topics: {a: {retention: 25d}}":                                     "older than 25d. There are none now",
+		"topics: {a: {retention: default}}":                                 "older than 7d: up to 2",
+		"topics: {a: {}}":                                                   ":1: topic a: it has retention.ms: 30d, which the file omits",
+		"topics: {table: {}}":                                               "it has cleanup.policy: compact, which the file omits",
+		"topics: {a: {absent: true}}":                                       "all records of a: up to 4 records",
+		"topics: {a: {retention: 30d, compact: true}}":                      "whose key has a later record: up to 4",
+		"topics: {table: {compact: true, retention: 7d}}":                   "older than 7d: up to 1 record",
+		"topics: {b: {configs: {retention.bytes: 1}}}":                      "beyond 1B in a partition: about 1 record",
+		"cluster: {log.retention.ms: 1d}":                                   "records of b that are older than 1d: up to 1 record",
+		"topics: {a: {retention: 60d}}":                                     "not !",
+		"topics: {table: {compact: true, configs: {retention.ms: 1s}}}":     "not !",
+		"cluster: {log.retention.ms: 60d}\ntopics: {a: {}}":                 "30d -> 60d (default)\n0 to create",
+		"cluster: {log.retention.ms: 1d}\ntopics: {b: {retention: 7d}}":     "not !",
+		"cluster: {retention.disk.percent: 50}":                             "of b that are the oldest while a log directory uses over 50%",
+		"topics: {b: {configs: {confluent.value.schema.validation: true}}}": "will refuse every value",
+		"topics: {b: {partitions: 4}}":                                      "About 75% of the keys move",
+		"topics: {b: {replicas: 2}}":                                        "quire topic set-replication",
+		"topics: {gone: {absent: true}}":                                    nothing,
+		"topics: {x.y: {}, x_y: {}}":                                        "collides",
+		"topics: {wide: {replicas: 3}}":                                     "refused: standard input:1: topic wide: ",
 	} {
 		s.expect(t, text, want)
 	}
+}
+
+func TestNoDeletionHidesFromAPlan(t *testing.T) {
+	t.Parallel()
+	c := start(t, 2, quiretest.WithUser("team", "team"))
+	s := c.as("admin")
+	s.apply(t, `
+topics: {a: {}, history: {compact: true, configs: {min.compaction.lag.ms: 30d}}}
+users: {team: {allow: {operations: All, topic: "*"}}}`)
+	c.as("team").expect(t, "topics: {history: {compact: true}}", "min.compaction.lag.ms: 30d, which the file omits")
+
+	var override client.ConfigChanges
+	override.Add(kmsg.ConfigResourceTypeBroker, "1", "log.retention.ms", new("604800000"))
+	must.Succeed(t, s.AlterConfigs(t.Context(), override))
+	s.expect(t, "cluster: {log.retention.ms: 1d}", "records of a that are older than 1d", "not may not describe")
+
+	s.apply(t, "users: {'*': {deny: {operations: All, topic: a}}}")
+	s.expect(t, "cluster: {log.retention.ms: 1d}", "topics that you may not describe")
+}
+
+func TestRefusalsComeBeforeAnyChange(t *testing.T) {
+	t.Parallel()
+	s := start(t, 1, quiretest.With("delete.topic.enable", "false")).as("admin")
+	const hold = "topics: {held: {configs: {retention.hold.groups: g, retention.hold.max.ms: %s}}}\ncluster: {log.retention.ms: %s}"
+	s.expect(t, fmt.Sprintf(hold, "14d", "30d"), "refused: ")
+	s.apply(t, fmt.Sprintf(hold, "3d", "1d"))
+	s.expect(t, "topics: {held: {absent: true}}", "refused: ", "delete.topic.enable")
+	s.expect(t, "users: {a: {allow: {operations: Read, topic: a, host: 10.0.0.0/8}}}", "refused: ", "metadata.version")
 }
 
 func TestAStalePlanIsNotApplied(t *testing.T) {
@@ -80,13 +113,14 @@ func TestAPlanNamesTheClientsThatItStops(t *testing.T) {
 	t.Parallel()
 	c := start(t, 1, quiretest.WithUser("shop", "shop"))
 	s := c.as("admin")
-	s.apply(t, "topics: {orders: {}, other: {}}\nusers: {shop: {writes: [orders, other]}}")
+	s.apply(t, "topics: {orders: {}, other: {}}\nusers: {shop: {writes: [orders, other], transactional-ids: tx}}")
 	c.produce("shop", "orders", 0)
 	const app = `The running client "shop-app" of shop at 127.0.0.1 `
-	s.expect(t, "users: {shop: {writes: [other]}}", app+"will lose Write on topic orders")
+	s.expect(t, "users: {shop: {writes: [other], transactional-ids: tx}}", app+"will lose Write on topic orders")
+	s.expect(t, "users: {shop: {writes: [orders]}}", app+"will lose Write on transactional-id tx")
 	s.expect(t, "users: {'*': {deny: {operations: Write, topic: orders}}}", app+"will lose Write on topic orders")
-	s.expect(t, "users: {shop: {writes: [orders]}}", "- allow Write, Create, Describe on topic other", "not "+app)
-	s.expect(t, "users: {shop: {writes: [ord*]}}", "not "+app)
+	s.expect(t, "users: {shop: {writes: orders, transactional-ids: tx}}", "- allow Write, Create, Describe on topic other", "not "+app)
+	s.expect(t, "users: {shop: {writes: ord*, transactional-ids: tx}}", "not "+app)
 	s.expect(t, "users: {shop: {absent: true}}", app+"will not be able to log in")
 	s.expect(t, "topics: {orders: {absent: true}}", app+"uses this topic")
 	s.expect(t, "users: {shpo: {reads: [ordres]}}", "did you mean shop?", "did you mean orders?", "only outside a consumer group")
@@ -187,6 +221,9 @@ func TestTheRegistrysVerdictComesFirst(t *testing.T) {
 
 	s.apply(t, "schemas: {o: {references: {Money: money}, "+record(price)+"}, "+money+"}")
 	s.expect(t, "schemas: {o: {"+record("")+"}}", nothing, "version 2 is its latest")
+	if !s.plan(t, "schemas: {o: {"+record("")+"}}").Differs {
+		t.Error("a later version is no difference")
+	}
 	s.expect(t, "schemas: {money: {absent: true}}", "refused: ", "version 2 of o refers to it")
 	s.apply(t, "schemas: {money: {absent: true}, o: {absent: true}}")
 }

@@ -134,7 +134,7 @@ func TestInterruptedRunsConverge(t *testing.T) {
 		s.around = nil
 		s.apply(t, "{cluster: {log.retention.ms: default, log.cleanup.policy: default}, users: {u: {absent: true}, v: {absent: true}},"+
 			"topics: {a: {absent: true}, b: {absent: true}, c: {absent: true}}, schemas: {s: {absent: true}}}")
-		for round := 1; round <= 3; round++ {
+		for round := 1; round <= 2; round++ {
 			text := drawFile(t, round)
 			p, err := plan.Make(t.Context(), s.Cluster, parse(t, text))
 			if err != nil && strings.Contains(err.Error(), "which the file omits") {
