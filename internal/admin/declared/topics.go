@@ -4,9 +4,8 @@ import (
 	"strconv"
 
 	"github.com/quire-log/quire/internal/cluster/controller"
-	"github.com/quire-log/quire/internal/coordinator"
-	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/schemaregistry"
+	"github.com/quire-log/quire/internal/transfer"
 )
 
 const (
@@ -16,7 +15,7 @@ const (
 
 // IsInternal reports whether a topic belongs to the cluster itself, so that no file can declare it.
 func IsInternal(topic string) bool {
-	return coordinator.IsInternalTopic(topic) || topic == schemaregistry.Topic || topic == private.MirrorTopic
+	return transfer.IsInternal(topic) || topic == schemaregistry.Topic
 }
 
 func (r *reader) topic(f field) {

@@ -12,6 +12,7 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/schemaregistry"
+	"github.com/quire-log/quire/internal/transfer"
 )
 
 // checkStandby refuses files that change what a mirror copies, because the mirror would undo that. A command may do so all the same.
@@ -19,32 +20,40 @@ func (p *planner) checkStandby(ctx context.Context) error {
 	if p.want.Partial || len(p.Changes) == 0 || p.admin == nil {
 		return nil
 	}
+	topics, err := p.mirroredTopics(ctx)
+	if client.IsDenied(err) {
+		return nil
+	}
+	for _, c := range p.Changes {
+		topic := c.Name
+		if (c.Kind == declared.SubjectKind || c.Kind == declared.RegistryKind) && p.work.schemas.IsBuiltIn() {
+			topic = schemaregistry.Topic
+		} else if c.Kind != declared.TopicKind {
+			continue
+		}
+		if topics[topic].Mirror.State.IsCopy() {
+			p.problemf(c.ref(), "a mirror copies it from another cluster: apply the files there")
+		}
+	}
+	return err
+}
+
+// mirroredTopics sends its request of Quire's own only to a cluster whose configs show that it has had a mirror.
+func (p *planner) mirroredTopics(ctx context.Context) (map[string]private.BackupTopic, error) {
 	described, err := p.configs(ctx, declared.ClusterKind, []string{""})
-	if err != nil || client.IsDenied(described[""].err) {
-		return err
+	if err != nil {
+		return nil, err
 	}
-	state := described[""].own()
-	isCopy := func(id [16]byte) bool {
-		text := state[metadata.MirrorKey(id)]
-		return text != nil && metadata.ParseMirror(*text).State == private.Mirroring
+	isOfMirror := func(key string) bool { return strings.HasPrefix(key, metadata.MirrorPrefix) }
+	if !slices.ContainsFunc(sortedKeys(described[""].own()), isOfMirror) {
+		return nil, described[""].err
 	}
-	const refusal = "a mirror copies it from another cluster: apply the files there"
-	for _, t := range p.existing {
-		if p.changed[topicRef(t.name)] != nil && isCopy(t.TopicID) {
-			p.problemf(topicRef(t.name), refusal)
-		}
+	direct, closePool, err := p.admin.Direct()
+	if err != nil {
+		return nil, err
 	}
-	isSchema := func(c *Change) bool { return c.Kind == declared.SubjectKind || c.Kind == declared.RegistryKind }
-	if i := slices.IndexFunc(p.Changes, isSchema); i >= 0 && p.work.schemas.IsBuiltIn() {
-		topics, err := p.topics(ctx, []string{schemaregistry.Topic})
-		if err != nil {
-			return err
-		}
-		if isCopy(topics[schemaregistry.Topic].TopicID) {
-			p.problemf(p.Changes[i].ref(), refusal)
-		}
-	}
-	return described[""].err
+	defer closePool()
+	return (&transfer.Cluster{Direct: direct}).Describe(ctx, transfer.AnyAddress)
 }
 
 // noteDemands names the topics that begin to validate records by a subject which is neither declared nor registered.

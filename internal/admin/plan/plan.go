@@ -111,8 +111,6 @@ type planner struct {
 	problems []error
 	// needs has the rights without which the next plan could not be made.
 	needs []need
-	// existing has the topics that were read.
-	existing []topic
 	// aclsBefore is by principal. It is nil if no user is declared, or the cluster has no authorizer.
 	aclsBefore     map[string][]client.ACL
 	brokerDefaults lazily[[]defaults]

@@ -32,7 +32,6 @@ func (p *planner) compareTopics(ctx context.Context) error {
 		return err
 	}
 	p.createTopics(missing)
-	p.existing = existing
 	var losses []*loss
 	for _, t := range existing {
 		var l *loss

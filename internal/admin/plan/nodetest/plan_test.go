@@ -12,6 +12,8 @@ import (
 	"github.com/quire-log/quire/internal/admin/declared"
 	"github.com/quire-log/quire/internal/admin/plan"
 	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/testing/clitest"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/quiretest"
@@ -83,6 +85,21 @@ func TestRefusalsComeBeforeAnyChange(t *testing.T) {
 	s.apply(t, fmt.Sprintf(hold, "3d", "1d"))
 	s.expect(t, "topics: {held: {absent: true}}", "refused: ", "delete.topic.enable")
 	s.expect(t, "users: {a: {allow: {operations: Read, topic: a, host: 10.0.0.0/8}}}", "refused: ", "metadata.version")
+}
+
+func TestFilesChangeNoCopyOfAMirror(t *testing.T) {
+	t.Parallel()
+	s := start(t, 1).as("admin")
+	state := must.Get(private.Mirror{State: private.Mirroring, Revision: 1, Cluster: "source"}.Encode())
+	for _, name := range []string{"copy", "_schemas"} {
+		topic := client.NewTopic{Name: name, Partitions: 1, Replication: 1, Configs: map[string]string{metadata.MirrorConfig: state}}
+		created := must.Get(s.CreateTopic(t.Context(), topic)).Topics[0]
+		must.Succeed(t, client.BrokerError(created.ErrorCode, created.ErrorMessage))
+	}
+	s.expect(t, "topics: {copy: {retention: 60d}}", "refused: ", "a mirror copies it")
+	s.expect(t, "topics: {copy: {absent: true}}", "refused: ", "a mirror copies it")
+	s.expect(t, "compatibility: NONE", "refused: ", "a mirror copies it")
+	s.expect(t, "topics: {copy: {}, own: {}}", "1 to create")
 }
 
 func TestAStalePlanIsNotApplied(t *testing.T) {
