@@ -134,6 +134,12 @@ func syntaxError(file string, text []byte, err error) error {
 	if at := indentingTab().FindIndex(text); at != nil {
 		return fmt.Errorf("%v: the line is indented with a tab, and YAML takes only spaces", placeOf(at[0]))
 	}
+	if at := bytes.IndexRune(text, '\u00a0'); at >= 0 {
+		return fmt.Errorf("%v: the line has a no-break space, as in text from a web page; type a plain one", placeOf(at))
+	}
+	if bytes.HasPrefix(text, []byte("```")) {
+		return fmt.Errorf("%v: remove the lines with ```, which belong to Markdown", placeOf(0))
+	}
 	if at := bareStar().FindIndex(text); at != nil && strings.Contains(err.Error(), "alphabetic or numeric") {
 		return fmt.Errorf(`%v: put * in quotes, as "*"`, placeOf(at[0]))
 	}

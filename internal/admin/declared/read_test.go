@@ -134,6 +134,8 @@ func TestMistakesNameTheirLine(t *testing.T) {
 		"schemas: {a: {compatibility: SOME}}":                    "no level",
 		"x-a: &a {<<: *a}\ntopics: *a":                           "refer to themselves",
 		"topics:\n  a:\n  configs:":                              ":3: configs would be a topic",
+		"topics:\n  a:\u00a0x\n  b: {}":                          ":2: the line has a no-break space",
+		"```yaml\ntopics: {}":                                    "Markdown",
 		"topics: [":                                              "not valid YAML",
 		"topics: {gr\xf6\xdfe: {}}":                              "not UTF-8",
 
