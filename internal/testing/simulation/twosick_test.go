@@ -107,11 +107,12 @@ func awaitKnownStalls(c *cluster, first, second string) map[string]time.Duration
 	for began := time.Now(); time.Since(began) < twoSickFor; time.Sleep(100 * time.Millisecond) {
 		// Node 2 can inherit node 1's leaderships before its silence shows. No leader waits for it then, so it gets no verdict.
 		// Until its session ends, it learns neither of those leaderships, nor that node 1 has left the ISRs of its own partitions.
+		// It also goes on naming node 1 to the clients that ask it about any partition of that node.
 		if second != "it reaches no peer" || !slices.ContainsFunc(inheritable, ledBy2) {
 			continue
 		}
 		for topic, names := range clients {
-			if ledBy2(topic) {
+			if ledBy2(topic) || slices.Contains(inheritable, topic) {
 				for _, name := range names {
 					allowance[name] = sessionTimeout - stallMax
 				}
