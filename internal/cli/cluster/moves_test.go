@@ -152,6 +152,7 @@ func TestClusterConfig(t *testing.T) {
 	c.expect(topics.ClusterConfig, "log.dirs=x", 2, "cannot change while a node runs")
 	c.expect(topics.ClusterConfig, "balancer.state.rebalance=true", 2, "belongs to the commands")
 	c.expect(topics.ClusterConfig, "balancer.disk.percent=5", 2, "at least 10")
+	c.expect(topics.Create, "inherits", 0, "Created")
 	c.expect(topics.ClusterConfig, "log.retention.ms=1h", 1, "can delete records", "--yes")
 	c.expect(topics.ClusterConfig, "balancer.dead.broker.ms=5m balancer.throttle.bytes.per.second=1MiB", 0, "Changed")
 	c.expect(topics.ClusterConfig, "", 0, "300000 (5m)", "1048576")

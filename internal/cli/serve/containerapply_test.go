@@ -69,7 +69,8 @@ users: {shop: {password: {env: SHOP_PASSWORD}, writes: a}}`
 		{"topics:\n  a: {partitons: 2}", "", one, 0, false, "kafka.yaml:2: "},
 		{"topics: {a: {retention: 1d}, b: {}}", "", one, 0, false, "would delete records"},
 		{"topics: {a: {absent: true}}", "", one, 0, false, "would delete records"},
-		{file, "", one, 0, true, "0 to create, 0 to change"},
+		{file, "", one, 0, false, "SHOP_PASSWORD is empty"},
+		{file, "hunter3", one, 0, true, "0 to create, 0 to change"},
 	} {
 		t.Setenv("SHOP_PASSWORD", step.password)
 		signals := make(chan os.Signal, 1)
