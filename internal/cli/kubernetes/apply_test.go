@@ -12,6 +12,7 @@ import (
 
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/security/certgen"
+	_ "github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/quiretest"
 )

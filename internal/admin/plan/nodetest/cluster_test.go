@@ -18,6 +18,7 @@ import (
 	"github.com/quire-log/quire/internal/admin/plan"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/serde"
+	_ "github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/quiretest"
 )
