@@ -18,6 +18,8 @@ type Finding struct {
 	Group     string `json:"group,omitempty"`
 	Node      *int32 `json:"node,omitempty"`
 	Directory string `json:"directory,omitempty"`
+	// Clients are those whose trouble it is.
+	Clients []Client `json:"clients,omitempty"`
 	// StopsWrites means that the node takes no writes in Directory, or to Partition, although its replicas may still count as in sync.
 	StopsWrites bool `json:"stopsWrites,omitempty"`
 	// StopsMetadata means that the node cannot store metadata. If it is a voter, the quorum cannot rely on it.
@@ -26,6 +28,13 @@ type Finding struct {
 	Omitted int `json:"omitted,omitempty"`
 	// NoLeader lets the asking node merge what all nodes report while the quorum has no leader. Only the answer to a local query has it.
 	NoLeader NoLeader `json:"noLeader,omitempty"`
+}
+
+// A Client is an application's process. What is not known of it is empty.
+type Client struct {
+	User string `json:"user,omitempty"`
+	ID   string `json:"clientId,omitempty"`
+	Host string `json:"host,omitempty"`
 }
 
 // NoLeader marks a finding about a quorum without a leader. A higher value means that the finding has more detail.

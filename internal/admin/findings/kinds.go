@@ -1,5 +1,7 @@
 package findings
 
+import "slices"
+
 // A Kind names the rule that made a finding. It is the label "kind" of the metric quire_findings.
 type Kind string
 
@@ -50,8 +52,26 @@ var (
 	SchemaValidation   = declare("schema_validation")
 )
 
-// Kinds lists every Kind but Pending.
+// The kinds of an application's trouble. They share one alert.
+var (
+	LoginsFailing = declareOfApplication("logins_failing")
+	Denied        = declareOfApplication("denied")
+	Throttled     = declareOfApplication("throttled")
+)
+
+// Kinds lists the kinds that are about the cluster, without Pending.
 var Kinds []Kind
+
+// ApplicationKinds lists the kinds that are about an application. The cluster is healthy in spite of them.
+var ApplicationKinds []Kind
+
+// OfApplication reports whether a finding is an application's trouble.
+func (f Finding) OfApplication() bool { return slices.Contains(ApplicationKinds, f.Kind) }
+
+func declareOfApplication(kind Kind) Kind {
+	ApplicationKinds = append(ApplicationKinds, kind)
+	return kind
+}
 
 func declare(kind Kind) Kind {
 	Kinds = append(Kinds, kind)
