@@ -19,6 +19,10 @@ const (
 	busyShare, queuedFactor = 0.8, 3
 	// A group counts as the quickest for up to twice quickestTime. That outlasts three verdicts, so one lost trial is not the last.
 	quickestTime = 3 * time.Minute
+	// A sample is calm if it is worth no trial, and its bytes wait for less than calmWait. The calm rate is their mean over calmSpan.
+	// When the disk stalls under such a load, the journal gets stallTime to catch up, unless the load has more than doubled.
+	// A trial would compare the journal during the stall with the rounds after it.
+	calmWait, calmSpan, stallTime = 50 * time.Millisecond, 4 * time.Second, 10 * time.Second
 	// Writing in place beats the journal if it has gainMin times its rate. But a replica's rate is that of its slowest peer, which may
 	// still use its journal. So it also wins with levelMin times the rate, if its commits take at most waitMax times as long.
 	gainMin, levelMin, waitMax = 1.1, 0.85, 2.0 / 3
@@ -111,6 +115,8 @@ type chooser struct {
 	quickest   recentMin // of the groups
 	lastCommit time.Time // its end
 	trials     uint64    // that have begun
+	calmRate   float64
+	calmAt     time.Time // the end of the last calm sample
 
 	journal, inPlace result // of the last sample that judged each
 	misses           int    // consecutive probes that were slow, or samples in which the way has not kept its lead over the other
@@ -129,7 +135,7 @@ func (c *chooser) countUngathered(bytes int) { c.sample.bytes += bytes }
 func (c *chooser) observe(now time.Time, done commit) {
 	pause := now.Sub(c.lastCommit) - done.took
 	if c.lastCommit = now; pause > sampleTimeMax { // the load has ended, which says nothing about either way
-		c.way, c.sample = journaling, sample{}
+		c.way, c.sample, c.calmRate = journaling, sample{}, 0
 	}
 	if done.late && c.way.hasRounds() { // all writes would be slow until a sample has shown the same
 		if c.way == inPlace {
@@ -190,7 +196,12 @@ func (c *chooser) next(now time.Time, length time.Duration) way {
 		if c.misses++; c.rateToKeep < gainMin*got.rate {
 			c.misses = 0
 		}
-		if c.worthTrying(length) && (c.inPlaceWon || !verdictStands || c.misses >= missesMax) {
+		queues := c.worthTrying(length)
+		if !queues && got.wait < calmWait.Seconds() {
+			c.calmRate, c.calmAt = c.calmRate+(got.rate-c.calmRate)*min(length.Seconds()/calmSpan.Seconds(), 1), now
+		}
+		stalled := now.Sub(c.calmAt) < stallTime && got.rate < 2*c.calmRate
+		if queues && (c.inPlaceWon || (!stalled && (!verdictStands || c.misses >= missesMax))) {
 			c.trialBegan, c.misses = now, 0
 			c.trials++
 			return probing
@@ -263,9 +274,12 @@ func (j *Journal) observe(done commit) {
 	}
 }
 
+// HasRounds reports whether appends that bypass the journal are fsynced together.
+func (j *Journal) HasRounds() bool { return way(j.way.Load()).hasRounds() }
+
 // LargeBytes is the size of a log's appends in one group above which they bypass the journal now.
 func (s *Stream) LargeBytes() int {
-	if !way(s.j.way.Load()).hasRounds() {
+	if !s.j.HasRounds() {
 		return LargeRoundBytes
 	}
 	s.j.mu.Lock()

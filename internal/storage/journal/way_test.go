@@ -165,3 +165,30 @@ func TestALateRoundIsAShortVerdictForTheJournal(t *testing.T) {
 		t.Errorf("the way is %v, and the verdict stands for %v; it is for rounds: %v", c.way, stands, c.inPlaceWon)
 	}
 }
+
+func TestAStallOfTheDiskStartsATrialOnlyIfItLastsOrTheLoadHasGrown(t *testing.T) {
+	for name, test := range map[string]struct {
+		bytes  int
+		lasts  time.Duration
+		trials bool
+	}{
+		"the disk stalls":     {1e6, stallTime - time.Second, false},
+		"the backlog follows": {3e6, stallTime - time.Second, false},
+		"it stays slow":       {1e6, stallTime + time.Second, true},
+		"the load has grown":  {5e6, time.Second, true},
+	} {
+		var c chooser
+		now := time.Unix(1e9, 0)
+		load := func(duration time.Duration, group commit) {
+			for end := now.Add(duration); now.Before(end); {
+				now = now.Add(group.took)
+				c.observe(now, group)
+			}
+		}
+		load(20*time.Second, commit{took: 10 * time.Millisecond, bytes: 200_000})
+		load(test.lasts, commit{took: 100 * time.Millisecond, bytes: test.bytes, movable: test.bytes})
+		if (c.trials > 0) != test.trials {
+			t.Errorf("%s: %d trials", name, c.trials)
+		}
+	}
+}
