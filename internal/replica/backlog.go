@@ -103,6 +103,11 @@ type fetchedPart struct {
 	response *kmsg.FetchResponseTopicPartition
 }
 
+func (part fetchedPart) onlyFillsCache() bool {
+	log := part.item.p.Log()
+	return log != nil && log.OnlyFillsCache(len(part.response.RecordBatches))
+}
+
 // pacerOf returns nil unless a partition must be written in steps. The kernel decides when to write a log that is not durable.
 func (f *fetcher) pacerOf(p *Partition) *vfs.Pacer {
 	log := p.Log()
@@ -120,8 +125,12 @@ func (f *fetcher) applyInSteps(ctx context.Context, pacer *vfs.Pacer, parts []fe
 			step = planned // a part is not split, and as one of the pacer's smallest steps it would make the disk's latency look long
 		}
 		count, bytes := firstParts(parts, step.Bytes)
+		early := 0 // another step can use the disk while these are copied
+		for ; early < count && parts[early].onlyFillsCache(); early++ {
+			f.store(ctx, parts[early])
+		}
 		step.Begin()
-		for _, part := range parts[:count] {
+		for _, part := range parts[early:count] {
 			f.store(ctx, part)
 		}
 		for _, part := range parts[:count] {

@@ -65,7 +65,7 @@ func newFetchItem(p *Partition) *fetchItem {
 // isUrgent reports whether a new partition is worth the loss of the current request and its connection. Partitions can change their
 // lanes in every round of another fetcher, and this one must complete a round in between.
 func (f *fetcher) isUrgent(p *Partition) bool {
-	return p.pendingLaneChange() == nil || (p.inISR() && f.polls.Load())
+	return p.pendingLaneChange() == nil || (p.mayBeAwaited() && f.polls.Load())
 }
 
 // handOver gives the partitions whose lane has changed to another fetcher. It runs between two requests, so no two fetchers

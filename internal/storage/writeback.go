@@ -5,6 +5,7 @@ import (
 	"os"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/storage/journal"
 )
 
 // A log that uses the journal has the kernel write its active segment in small steps, long before the checkpoint fsyncs it. Otherwise
@@ -60,4 +61,10 @@ func (l *Log) writeBackInSteps(hurry func() bool) error {
 func stepStart(partition int32, pos int64) int64 {
 	shift := int64(partition) * pageBytes % writebackStep
 	return max(0, pos-(pos+shift)%writebackStep)
+}
+
+// OnlyFillsCache reports whether an append of that size is a part of no fsync but the log's own, for which other logs do not wait.
+func (l *Log) OnlyFillsCache(bytes int) bool {
+	j := l.placement.Load().Journal
+	return bytes > journal.LargeRoundBytes && !l.config.Load().EarlyWriteback && (j == nil || !j.HasRounds())
 }
