@@ -255,6 +255,7 @@ func (ds *dirSet) forecast(d *dataDir, free int64) {
 	first := w.samples[0]
 	var f diskForecast
 	f.fullIn, f.filling = fullIn(now.Sub(first.at), first.usable-free, free)
+	f.filling = f.filling && isTrend(w.samples)
 	f.foreign = f.filling && d.growth.isBelow(float64(first.usable-free)/now.Sub(first.at).Seconds()/2)
 	w.forecast.Store(&f)
 	if f.filling && f.fullIn < forecastWarnBelow && free > 0 && now.Sub(w.warned) >= time.Hour {
@@ -262,6 +263,23 @@ func (ds *dirSet) forecast(d *dataDir, free int64) {
 		ds.log.Warn("a log directory is filling up", "directory", d.path, "full_in", f.fullIn.Round(time.Minute),
 			"bytes_left", free, "filled_by", d.growth.describe(float64(free)/f.fullIn.Seconds()))
 	}
+}
+
+// isTrend tells growth from a burst, such as a download by another program. It must have lasted for half of forecastSpan, or have
+// taken a tenth of the free space.
+func isTrend(samples []diskSample) bool {
+	const minutes = int64(forecastSpan / time.Minute)
+	first, free := samples[0], samples[len(samples)-1].usable
+	used, growing := first.usable-free, int64(0)
+	for _, s := range samples {
+		if s.at.Sub(first.at) >= time.Minute {
+			if first.usable-s.usable > used/minutes/4 { // a trickle does not prolong a burst
+				growing++
+			}
+			first = s
+		}
+	}
+	return growing >= minutes/2 || used >= free/10
 }
 
 // fullIn returns when the free space runs out, if used bytes are added in every span. It returns false if usage is not
