@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/oserror"
+	"github.com/quire-log/quire/internal/base/scatter"
 	"github.com/quire-log/quire/internal/base/units"
 )
 
@@ -71,13 +72,42 @@ func (a *Admin) Probe(ctx context.Context, timeout time.Duration) error {
 		return nil
 	}
 	if err := learnBrokers(ctx, cl, advertised, timeout); err != nil {
-		return &AdvertisedError{Addresses: advertised[:min(len(advertised), probedMax)], Err: err}
+		return a.blame(ctx, advertised[:min(len(advertised), probedMax)], err)
 	}
 	if len(seeds) > 1 {
 		a.useAllSeeds = sync.OnceFunc(func() { _ = cl.UpdateSeedBrokers(seeds...) }) // NewClient has parsed them already
 	}
 	return cl.UpdateSeedBrokers(answering)
 }
+
+// blame explains why no advertised broker has answered. The addresses are right if one of them takes a connection, and is only slow.
+func (a *Admin) blame(ctx context.Context, addresses []string, failure error) error {
+	wrongAddresses := &AdvertisedError{Addresses: addresses, Err: failure}
+	if errors.Is(ctx.Err(), context.Canceled) || !(errors.Is(failure, errNoAnswer) || errors.Is(failure, context.DeadlineExceeded)) {
+		return cmp.Or(ctx.Err(), error(wrongAddresses))
+	}
+	dial, err := a.Properties.netDialer()
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+	defer cancel()
+	accepted := scatter.Ask(addresses, probedMax, func(address string) (struct{}, error) {
+		conn, err := dial(ctx, "tcp", address)
+		if err == nil {
+			err = conn.Close()
+		}
+		return struct{}{}, err
+	})
+	for _, got := range accepted.Gather() {
+		if got.Err == nil {
+			return fmt.Errorf("%s takes connections, but is overloaded or stands still: %w", got.From, failure)
+		}
+	}
+	return wrongAddresses
+}
+
+var errNoAnswer = errors.New("no answer")
 
 // learnBrokers has the client load the metadata from one of the addresses that answers, which becomes its only seed. By itself
 // it would ask the bootstrap servers in turn, and give up after a few that are down.
@@ -121,7 +151,7 @@ func firstAnswer(ctx context.Context, brokers []*kgo.Broker, timeout time.Durati
 		}()
 	}
 	var failure error
-	late := fmt.Errorf("no answer within %s", units.FormatDuration(timeout))
+	late := fmt.Errorf("%w within %s", errNoAnswer, units.FormatDuration(timeout))
 	for range brokers {
 		select {
 		case a := <-answers:
