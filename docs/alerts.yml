@@ -177,13 +177,21 @@ groups:
           summary: The journal in {{ $labels.dir }} on {{ $labels.instance }} is full, or keeps records for too long
           description: Durable writes are slower, and deleted records stay on the disk. The disk is too slow, full or failing.
           runbook_url: docs/how-to/troubleshoot.md#the-journal-is-behind
+      - alert: QuireApplicationTrouble
+        expr: max by (job, kind, user, group, topic) (max_over_time(quire_application_finding[1m]))
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'An application{{ with or $labels.group $labels.user }} ({{ . }}){{ end }} has trouble: {{ $labels.kind }}'
+          description: quire client list names the client, the cause and the remedy. The cluster itself may be healthy.
+          runbook_url: docs/how-to/troubleshoot.md#an-application-does-not-work
       - alert: QuireGroupLagging
         expr: max by (job, group, topic) (quire_group_topic_wait_seconds or quire_group_topic_lag_seconds) > 600
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: Group {{ $labels.group }} is {{ $value | humanizeDuration }} behind on topic {{ $labels.topic }}
-          description: Start or add consumers. quire group lag shows the partitions, and quire group events why members leave.
+          description: quire group describe says whether it is stuck or held back by a quota. Otherwise start or add consumers.
           runbook_url: docs/how-to/troubleshoot.md#a-group-falls-behind
       - alert: QuireGroupLagUnknown
         expr: max by (job, group, topic) (quire_group_topic_lag_unknown_partitions)

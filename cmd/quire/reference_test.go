@@ -154,6 +154,9 @@ var routes = map[string][2]string{
 	"GET /debug/pprof/heap":      {"optional `node`, `debug=1` for text, `gc=1` to collect first", "Go's profile of the heap."},
 	"GET /debug/pprof/profile":   {"optional `node`, `seconds` up to 20", "Go's CPU profile of the next 10 seconds."},
 
+	"GET /applications": {
+		"optional `group`", "JSON: the `findings` about applications, and what was left `unchecked`. `/health` does not have them.",
+	},
 	"GET /clients": {
 		"optional `topic`, `group`, `user`, `search`, `sort`, `reverse=true`, `offset`, `limit`, `brief=true`",
 		"JSON: the clients of all brokers, as in `quire client list --json`. `missing` names the brokers that did not answer. " +

@@ -219,7 +219,7 @@ func (a *Access) login(c *httpConn, r *http.Request) bool {
 		err = errors.New("wrong user or password")
 	}
 	if err != nil || c.user != user { // a connection's further successes are not audited
-		a.audit.Login(config.AdminListener, httpserver.RemoteAddress(r), "Basic", user, err)
+		a.audit.Login(audit.Attempt{Listener: config.AdminListener, Host: httpserver.RemoteAddress(r), Mechanism: "Basic", User: user}, err)
 	}
 	if err != nil {
 		time.Sleep(min(a.failedDelay, time.Second)) // even if the client hangs up, so that guessing uses up its connection slots

@@ -15,6 +15,7 @@ import (
 	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/security/acl"
+	"github.com/quire-log/quire/internal/security/auth"
 	"github.com/quire-log/quire/internal/wire/clients"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
@@ -155,7 +156,7 @@ func (a *Server) gatherClients(r *http.Request, q clientQuery) (report ClientRep
 	others := ask[ClientReport](a.peers, r, peers, func(_ int32, query url.Values) {
 		query.Set("share", strconv.Itoa(max(gatheredClientsMax()/len(peers), 1)))
 	})
-	rows, evicted := a.Observer.clients.Rows(a.node.ID, time.Now())
+	rows, evicted := a.Observer.clients.Rows(a.node.ID, time.Now(), a.isReplaced)
 	rows, report.Truncated = slices.DeleteFunc(rows, isNodeAtWork), evicted > 0
 	for _, got := range others {
 		if got.Err != nil {
@@ -171,6 +172,15 @@ func (a *Server) gatherClients(r *http.Request, q clientQuery) (report ClientRep
 	}
 	report.Clients = clients.Merge(rows)
 	return report
+}
+
+// isReplaced reports whether a user no longer has the password of a login.
+func (a *Server) isReplaced(user string, old auth.PasswordID) bool {
+	img := a.node.Image()
+	return !slices.ContainsFunc([]*auth.ScramHash{auth.ScramSHA256, auth.ScramSHA512}, func(h *auth.ScramHash) bool {
+		current := img.ScramCredential(user, h.Number)
+		return current != nil && auth.PasswordOf(current.StoredKey) == old
+	})
 }
 
 // isNodeAtWork reports whether a row is another node's replication and upkeep. Any client can claim such an id, so one that

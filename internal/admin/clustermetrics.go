@@ -38,6 +38,8 @@ func (a clusterMetrics) Collect(ch chan<- prometheus.Metric) {
 
 	view := a.views.scrapeView(context.Background())
 	a.collectHealth(ch, view)
+	a.collectApplications(ch)
+	ch <- constMetric(buildDesc, prometheus.GaugeValue, 1, release())
 	c := a.count(view)
 	gauge("quire_unfit_brokers", "Running brokers that the controller has taken out of their leaderships and ISRs.", c.unfit)
 	gauge("quire_unreachable_brokers", "Brokers that do not answer this node while no controller can fence them.", c.unreachable)

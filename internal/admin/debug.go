@@ -28,9 +28,6 @@ const (
 	profileSeconds, profileSecondsMax = 10, 20
 )
 
-// Release is the version of the program, which sets it before it starts a node. In another program, the build information has it.
-var Release string
-
 // A NodeInfo is the answer of /debug/node.
 type NodeInfo struct {
 	Node        int32  `json:"node"`
@@ -56,7 +53,7 @@ func WithoutURLSecrets(text string) string {
 
 func (a *Server) showNodeInfo(w http.ResponseWriter, _ *http.Request) {
 	img := a.node.Image()
-	info := NodeInfo{Node: a.node.ID, Release: Release, CPUs: runtime.GOMAXPROCS(0), MemoryLimit: a.node.Memory.Limit()}
+	info := NodeInfo{Node: a.node.ID, Release: release(), CPUs: runtime.GOMAXPROCS(0), MemoryLimit: a.node.Memory.Limit()}
 	if build, ok := debug.ReadBuildInfo(); ok {
 		mayHaveSecrets := func(s debug.BuildSetting) bool { return s.Key == "-ldflags" }
 		build.Settings = slices.DeleteFunc(build.Settings, mayHaveSecrets)

@@ -36,6 +36,7 @@ type nodeReport struct {
 	CleanStart bool      `json:"cleanStart"`
 	Reached    []int32   `json:"reached,omitempty"`
 	Machine    string    `json:"machine,omitempty"`
+	Version    string    `json:"version"`
 }
 
 func (a *Server) showNodeReport(w http.ResponseWriter) {
@@ -48,7 +49,7 @@ func (a *Server) showNodeReport(w http.ResponseWriter) {
 	}
 	writeJSON(w, nodeReport{
 		Node: a.node.ID, ClockMs: time.Now().UnixMilli(), Findings: a.checks.immediateFindings(), CleanStart: a.checks.cleanStart(),
-		Reached: reached, Machine: a.node.Machine,
+		Reached: reached, Machine: a.node.Machine, Version: release(),
 	})
 }
 
@@ -146,7 +147,7 @@ func askForReport(ctx context.Context, id int32, send sender) (*health.NodeRepor
 	}
 	return &health.NodeReport{
 		Findings: r.Findings, ClockAhead: time.UnixMilli(r.ClockMs).Sub(halfway), CleanStart: r.CleanStart, Reached: r.Reached,
-		Machine: r.Machine,
+		Machine: r.Machine, Version: r.Version,
 	}, nil
 }
 

@@ -101,7 +101,7 @@ func (ob *Observer) countForClient(key kmsg.Key, req *wire.Request) *clients.Cli
 	if conn == nil || key == kmsg.ApiVersions || key == kmsg.SASLHandshake || key == kmsg.SASLAuthenticate {
 		return nil
 	}
-	who := clients.Key{User: conn.Identity().Name, Host: conn.RemoteIP()}
+	who := clients.Key{User: conn.Identity().Name, Host: conn.RemoteIP(), Password: conn.Password()}
 	who.Software, who.Version = conn.ClientSoftware()
 	if req.ClientID != nil {
 		who.ID = *req.ClientID

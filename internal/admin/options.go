@@ -24,6 +24,7 @@ import (
 	"github.com/quire-log/quire/internal/replica/stray"
 	"github.com/quire-log/quire/internal/schemaregistry"
 	"github.com/quire-log/quire/internal/security/acl"
+	"github.com/quire-log/quire/internal/security/audit"
 	"github.com/quire-log/quire/internal/security/quota"
 	"github.com/quire-log/quire/internal/security/tlsconfig"
 	"github.com/quire-log/quire/internal/share/deadletter"
@@ -57,6 +58,7 @@ type Options struct {
 	Blocking      func() map[string]string // see wire.Server.BlockingLimits
 	Authorizer    *acl.Authorizer
 	Quotas        *quota.Manager
+	Audit         *audit.Log
 	Quorum        *quorum.Quorum
 	Controller    kmsg.Requestor
 	Elections     func(context.Context, logelection.Query) (*logelection.Response, error)

@@ -32,8 +32,9 @@ import (
 
 // A selfCheck finds what is wrong with this node: with its disks, logs, groups and certificates.
 type selfCheck struct {
-	cache findings.Cache // the result of dataFindings
-	lag   *LagMeter
+	cache  findings.Cache // the result of cachedFindings
+	lag    *LagMeter
+	pauses pauseWatch
 
 	// The fields below are copied from Options.
 	id               int32
@@ -115,6 +116,7 @@ func (sc *selfCheck) immediateFindings() []Finding {
 	if sc.quorum.Status().Load().Leader == sc.id { // each voter knows them
 		all = append(all, delayFindings(sc.delays())...)
 	}
+	all = append(all, findings.Pauses(sc.id, sc.pauses.list(), time.Now())...)
 	all = append(all, findings.OpenFiles(sc.id, vfs.CheckDescriptors(sc.connections()))...)
 	all = append(all, findings.LiveHeap(sc.id, memory.Live(), memory.Limit(), memory.Exhausted())...)
 	all = append(all, findings.WaitingConnections(sc.id, sc.blocking())...)
@@ -122,8 +124,13 @@ func (sc *selfCheck) immediateFindings() []Finding {
 	return append(all, slices.Concat(sc.diskFindings(), sc.certificateFindings(), sc.schemaFindings())...)
 }
 
-// dataFindings returns the cached findings that need to read logs and groups.
+// dataFindings returns the cachedFindings that are about the cluster.
 func (sc *selfCheck) dataFindings() []Finding {
+	return slices.DeleteFunc(slices.Clone(sc.cachedFindings()), Finding.OfApplication)
+}
+
+// cachedFindings returns the findings that need to read logs and groups.
+func (sc *selfCheck) cachedFindings() []Finding {
 	all, ok := sc.cache.Get(diskDelayed(sc.logs), func() []Finding {
 		img := sc.image()
 		return findings.Merge(slices.Concat(sc.strayFindings(), sc.logFindings(img), sc.failedLogFindings(), sc.writeFindings(),

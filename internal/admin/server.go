@@ -61,6 +61,7 @@ func (a *Server) handlers() map[string]http.HandlerFunc {
 	return map[string]http.HandlerFunc{
 		"/metrics":               a.reserving(a.scrapeBytes, metrics.ServeHTTP),
 		"/health":                a.showHealth,
+		"/applications":          a.showApplications,
 		"/clients":               a.reserving(a.clientBytes, a.showClients),
 		"/cluster":               a.showCluster,
 		"/cluster/load":          a.showLoad,

@@ -3,6 +3,8 @@ package admin
 import (
 	"context"
 	"net/http"
+	"net/url"
+	"sync"
 	"time"
 
 	"github.com/quire-log/quire/internal/admin/findings"
@@ -21,9 +23,12 @@ type Status struct {
 	Health   *health.Report `json:"health,omitempty"`
 	Findings []Finding      `json:"findings"`
 	// FindingsError says why Findings is missing.
-	FindingsError string           `json:"findings_error,omitempty"`
-	Elections     *ElectionsReport `json:"elections,omitempty"`
-	PowerCut      PowerCutReport   `json:"powerCut"`
+	FindingsError string             `json:"findings_error,omitempty"`
+	Elections     *ElectionsReport   `json:"elections,omitempty"`
+	PowerCut      PowerCutReport     `json:"powerCut"`
+	Applications  *ApplicationReport `json:"applications,omitempty"`
+	// Versions has what each node runs. It lacks the nodes that did not answer.
+	Versions map[int32]string `json:"versions,omitempty"`
 	// Mirrored has the read-only topics that the caller may describe.
 	Mirrored []MirroredTopic `json:"mirrored,omitempty"`
 }
@@ -52,7 +57,13 @@ func (a *Server) status(r *http.Request) (*Status, error) {
 	} else {
 		awaitNodeChecks = a.startNodeChecks(r)
 	}
+	var checking sync.WaitGroup
+	defer checking.Wait()
+	checking.Go(func() {
+		s.Applications = new(a.Applications(r.Context(), url.Values{"local": {r.FormValue("local")}}))
+	})
 	view := a.views.awaitView(r.Context(), isLocal(r))
+	s.Versions = view.Versions()
 
 	found := []Finding{findings.NotChecked("the logs, disks and groups", s.FindingsError)}
 	if awaitNodeChecks != nil {

@@ -168,7 +168,7 @@ func (vw *viewer) newView(answers nodeAnswers) *health.View {
 	v := &health.View{
 		Node: vw.id, Image: img, Answers: map[int32]error{}, Voters: voters.IDs(), DynamicQuorum: voters.KRaftVersion > 0,
 		Reports: map[int32]health.NodeReport{
-			vw.id: {Findings: vw.checks.immediateFindings(), CleanStart: vw.checks.cleanStart(), Machine: vw.machine},
+			vw.id: {Findings: vw.checks.immediateFindings(), CleanStart: vw.checks.cleanStart(), Machine: vw.machine, Version: release()},
 		},
 		MinISR: func(topic string) int { return vw.minISR(img, topic) },
 	}

@@ -28,7 +28,7 @@ func (n *Node) guard(rows []wire.API, onController bool) []wire.API {
 		if n.Authorizer != nil {
 			handle = n.authorized(a, handle)
 		}
-		if n.Audit != nil && a.change {
+		if n.Audit.Writes() && a.change {
 			handle = n.audited(handle)
 		}
 		if a != betweenNodes && throttledByGuard(key) {

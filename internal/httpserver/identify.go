@@ -119,7 +119,7 @@ func (l *Logins) checkToken(r *http.Request, listeners []Listener, token string)
 			told = fmt.Errorf("the token is refused: %s", failure.Message)
 		}
 	}
-	l.audit.Login(l.listener, RemoteAddress(r), oauth.Name, user, cause)
+	l.record(r, oauth.Name, user, cause)
 	timing.Sleep(serverContext(r), delay)
 	return auth.Principal{}, told
 }

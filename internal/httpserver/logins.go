@@ -120,7 +120,7 @@ func (l *Logins) login(r *http.Request, listeners []Listener, user, password str
 				mechanisms = append(mechanisms, m.Name())
 			}
 			if exchange, ok := accepts(r.Context(), m, user, password); ok {
-				l.audit.Login(l.listener, RemoteAddress(r), m.Name(), user, nil)
+				l.record(r, m.Name(), user, nil)
 				life := kafka.Login.SessionMax[m.Name()]
 				if life <= 0 {
 					life = sessionLifeMax
@@ -134,7 +134,11 @@ func (l *Logins) login(r *http.Request, listeners []Listener, user, password str
 	if len(mechanisms) == 0 {
 		err = errors.New("no Kafka listener takes a password: send " + Ways(listeners))
 	}
-	l.audit.Login(l.listener, RemoteAddress(r), "", user, err)
+	l.record(r, "", user, err)
 	timing.Sleep(serverContext(r), delay) // not ended by the client, so that guesses use up connections
 	return session{}, err
+}
+
+func (l *Logins) record(r *http.Request, mechanism, user string, failure error) {
+	l.audit.Login(audit.Attempt{Listener: l.listener, Host: RemoteAddress(r), Mechanism: mechanism, User: user}, failure)
 }

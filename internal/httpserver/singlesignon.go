@@ -83,7 +83,7 @@ func (s *SingleSignOn) Begin(r *http.Request, redirectURL string, a oauth.Attemp
 // Finish is that of the provider. It returns the token of a new session.
 func (s *SingleSignOn) Finish(r *http.Request, redirectURL string, a oauth.Attempt, query url.Values) (token string, _ error) {
 	login, err := s.Provider.Finish(r.Context(), redirectURL, a, query)
-	s.audit.Login(s.listener, RemoteAddress(r), signOnMechanism, login.Principal.Name, err)
+	s.audit.Login(audit.Attempt{Listener: s.listener, Host: RemoteAddress(r), Mechanism: signOnMechanism, User: login.Principal.Name}, err)
 	if err != nil {
 		s.report(r.Context(), err)
 		return "", err
@@ -154,7 +154,7 @@ func (s *SingleSignOn) renew(token string, state *signOn, old oauth.Login) {
 	s.report(s.running, err)
 	due := nextRenewal(login)
 	if errors.Is(err, oauth.ErrRevoked) {
-		s.audit.Login(s.listener, state.host, signOnMechanism, old.Principal.Name, err)
+		s.audit.Login(audit.Attempt{Listener: s.listener, Host: state.host, Mechanism: signOnMechanism, User: old.Principal.Name}, err)
 		s.sessions.end(token)
 		login = oauth.Login{}
 	} else if err != nil {

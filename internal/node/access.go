@@ -2,6 +2,7 @@ package node
 
 import (
 	"fmt"
+	"log/slog"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -23,12 +24,13 @@ type access struct {
 	quotas     *quota.Manager
 }
 
-// openAuditLog returns nil if nothing is audited.
+// openAuditLog returns a log that writes nothing, unless there is an authorizer or a file for it.
 func openAuditLog(p *process, cfg *configuration) (*audit.Log, error) {
+	out := p.loggers.named(loggerAudit)
 	if cfg.Security.Authorizer == "" && cfg.Security.AuditFile == "" {
-		return nil, nil
+		out = slog.New(slog.DiscardHandler)
 	}
-	auditLog, err := audit.Open(cfg.Security.AuditFile, p.loggers.named(loggerAudit))
+	auditLog, err := audit.Open(cfg.Security.AuditFile, out)
 	if err != nil {
 		return nil, fmt.Errorf("audit.log.file: %w", err)
 	}
@@ -44,6 +46,8 @@ func openAuditLog(p *process, cfg *configuration) (*audit.Log, error) {
 // with an earlier one.
 func newAccess(q *metadataQuorum, auditLog *audit.Log) *access {
 	cfg := q.cfg
+	users := newLocalUsers(cfg, q.committed)
+	auditLog.IsUser = func(name string) bool { return users.IsLocalUser(name, "") }
 	var authorizer *acl.Authorizer
 	if cfg.Security.Authorizer != "" {
 		authorizer = acl.New(acl.Options{
@@ -64,7 +68,7 @@ func (a *access) warnOfIgnoredACLs(img *metadata.Image) {
 }
 
 func (a *access) auditLogin(c *wire.Conn, mechanism, user string, err error) {
-	a.audit.Login(c.Listener(), c.RemoteIP(), mechanism, user, err)
+	a.audit.Login(audit.Attempt{Listener: c.Listener(), Host: c.RemoteIP(), Mechanism: mechanism, User: user, ClientID: c.LoginClientID()}, err)
 }
 
 // kafkaFetcher matches the client id with which a Kafka broker replicates.

@@ -72,6 +72,7 @@ func startServices(b *brokerRole) *services {
 	h.net.limitConnections(b.image(), h.access.quotas)
 	h.net.reloadTLS()
 	h.background.Go(b.runPublisher)
+	h.run(h.admin.WatchPauses)
 	if h.cfg.isController() {
 		h.background.Go(func() { h.keepControllerRegistered(b.published) })
 	}
@@ -127,7 +128,7 @@ func (h *services) newAdmin() *admin.Server {
 		Authorizer: h.access.authorizer, Quotas: h.access.quotas, TLS: h.net.tls, Access: login, Schemas: h.registry,
 		Connections: func() int { return h.server.Connections() }, Reaches: h.quorum.sensor.Reaches,
 		Hears: h.local.monitor.Hears, Delays: h.local.monitor.Delays,
-		Machine:  h.cfg.fileLayers().Of("node.machine").Text,
+		Machine: h.cfg.fileLayers().Of("node.machine").Text, Audit: h.access.audit,
 		Blocking: func() map[string]string { return h.server.BlockingLimits() },
 	})
 }

@@ -2,6 +2,7 @@ package node
 
 import (
 	"encoding/base64"
+	"net/url"
 	"testing"
 	"time"
 
@@ -147,4 +148,18 @@ func TestATokenThatIsDeletedOrExpiresLosesItsConnections(t *testing.T) {
 		n.awaitClosed(conn, 1)
 	}
 	n.expectOpen(ann)
+}
+
+func TestTheListOfClientsCountsConnectionsFromBeforeANewPassword(t *testing.T) {
+	n := startScramNode(t)
+	bob := n.logIn(scram.Auth{User: "bob", Pass: "pw"})
+	before := n.logIn(scram.Auth{User: "ann", Pass: "pw"})
+	token, _ := n.logInWithNewToken(before)
+	n.setPassword(auth.ScramSHA256, "ann", "new")
+	n.setPassword(auth.ScramSHA512, "bob", "for another mechanism")
+	n.expectOpen(bob, before, token, n.logIn(scram.Auth{User: "ann", Pass: "new"}))
+	report := must.Get(n.services.admin.Clients(t.Context(), url.Values{"search": {"old password"}}))
+	if rows := report.Clients; len(rows) != 1 || rows[0].User != "ann" || rows[0].Connections != 3 || rows[0].OldPassword != 1 {
+		t.Errorf("%+v", rows)
+	}
 }

@@ -12,7 +12,7 @@ declare namespace Api {
   interface Allowed { allowed: Operation[] }
   interface Permissions { cluster: Operation[]; createTopics: boolean; authorizer: boolean; openWithoutAcls: boolean }
 
-  interface Cluster extends Gaps, Replication { id: string; topics: number; internalTopics: number; partitions: number; brokers: Broker[]; quorum: Quorum | null }
+  interface Cluster extends Gaps, Replication { id: string; topics: number; internalTopics: number; partitions: number; brokers: Broker[]; quorum: Quorum | null; versions: Record<number, string> }
   interface Broker { id: number; state: string; down?: boolean; rack: string | null; endpoints: string[]; usage: Usage | null }
   interface Traffic { at: number; bytesIn: number; bytesOut: number }
   /** history has a sample for each ten seconds of the last five minutes, and console is a URL. A broker without a console has neither. */
@@ -20,6 +20,8 @@ declare namespace Api {
   interface Disk { path: string; online: boolean; totalBytes: number; usableBytes: number; logBytes: number }
   interface Quorum { leader: number; epoch: number; highWatermark: number; replicas: { id: number; voter: boolean; logEndOffset: number; lastFetch: number }[] }
   interface Finding { kind: string; problem: boolean; text: string; fix?: string; topic?: string; partition?: number; group?: string; node?: number }
+  /** The troubles of applications. unchecked says what they leave out. */
+  interface Applications { findings: Finding[]; unchecked?: string[] }
   interface Voter { id: number; state: 'active' | 'up' | 'down' | 'unknown' | 'stalled' | 'behind'; observer?: boolean }
   /** findings is null without the permission. */
   interface Health {
@@ -44,7 +46,7 @@ declare namespace Api {
   interface Rates { produceRate: number; consumeRate: number }
   /** The rates, the mean and the longest throttle time are those of the last 30 to 60 seconds. */
   interface Client extends Rates {
-    user: string; clientId: string; host: string; software: string; softwareVersion: string; connections: number;
+    user: string; clientId: string; host: string; software: string; softwareVersion: string; connections: number; oldPassword?: number;
     brokers: number[]; idleMs: number;
     requestRate: number; batchRate: number; meanBatchBytes: number; throttleMs: number; producedBytes: number; consumedBytes: number;
     topics: (Rates & { name: string; writes?: boolean; reads?: boolean })[]; moreTopics?: boolean;

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -34,6 +35,8 @@ type session struct {
 
 	mechanism string
 	user      string // empty before authentication
+	password  auth.PasswordID
+	clientID  string // of the last handshake
 	began     time.Time
 	renewed   time.Time // when the last re-authentication began
 	refusal   error     // ends the exchange at the next token
@@ -104,6 +107,22 @@ func (c *Conn) Identity() auth.Principal {
 	return c.principal
 }
 
+// LoginClientID returns the client id of the SASL handshake, or "". Call it on the connection's goroutine.
+func (c *Conn) LoginClientID() string {
+	if c.session == nil {
+		return ""
+	}
+	return c.session.clientID
+}
+
+// Password identifies the password with which the client has logged in. Call it on the connection's goroutine.
+func (c *Conn) Password() auth.PasswordID {
+	if c.session == nil {
+		return 0
+	}
+	return c.session.password
+}
+
 // LoginWithdrawn reports whether the user or the token with which the client has logged in no longer exists.
 func (c *Conn) LoginWithdrawn() bool {
 	if c == nil || c.session == nil {
@@ -126,6 +145,9 @@ func (c *Conn) BeginLogin(mechanism string, raw bool) (offered []string, err err
 		return nil, ErrNoLogin
 	}
 	s, now := c.session, time.Now()
+	if id := c.request.ClientID; id != nil {
+		s.clientID = strings.Clone((*id)[:min(len(*id), claimedMax)])
+	}
 	var chosen auth.Mechanism
 	for _, m := range s.login.Mechanisms {
 		offered = append(offered, m.Name())
@@ -185,7 +207,7 @@ func (c *Conn) Login(token []byte) (answer []byte, lifetime time.Duration, err e
 		c.server.faults.report("authentication failed", "client", c.nc.RemoteAddr(), "reason", err)
 		return answer, 0, nil
 	}
-	c.principal = result.Principal
+	c.principal, s.password = result.Principal, result.Password
 	s.user, s.exchange, s.raw, s.ends = result.Principal.Name, nil, false, result.Expires
 	c.reportLogin(s.mechanism, s.user, nil)
 	if limit := s.login.SessionMax[s.mechanism]; limit > 0 && (s.ends.IsZero() || s.began.Add(limit).Before(s.ends)) {

@@ -30,13 +30,6 @@ type Finding struct {
 	NoLeader NoLeader `json:"noLeader,omitempty"`
 }
 
-// A Client is an application's process. What is not known of it is empty.
-type Client struct {
-	User string `json:"user,omitempty"`
-	ID   string `json:"clientId,omitempty"`
-	Host string `json:"host,omitempty"`
-}
-
 // NoLeader marks a finding about a quorum without a leader. A higher value means that the finding has more detail.
 type NoLeader int8
 
@@ -70,7 +63,6 @@ func Merge(all []Finding) (merged []Finding) {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Group, b.Group))
 	}
 	slices.SortStableFunc(all, order)
-	count := map[Kind]int{}
 	for len(all) > 0 {
 		f := all[0]
 		n := 1 // the number of findings that f represents
@@ -81,15 +73,23 @@ func Merge(all []Finding) (merged []Finding) {
 		if n > 1 {
 			f.Text += fmt.Sprintf(" (%d partitions are affected)", n)
 		}
-		count[f.Kind]++
-		if count[f.Kind] <= perKindMax {
+		merged = append(merged, f)
+		all = all[n:]
+	}
+	return bounded(merged)
+}
+
+// bounded keeps perKindMax of each kind of sorted findings. The last of a kind counts the rest.
+func bounded(sorted []Finding) (merged []Finding) {
+	count := map[Kind]int{}
+	for _, f := range sorted {
+		if count[f.Kind]++; count[f.Kind] <= perKindMax {
 			merged = append(merged, f)
 		} else {
 			last := &merged[len(merged)-1]
-			last.Omitted++
+			last.Omitted += 1 + f.Omitted
 			last.Problem = last.Problem || f.Problem
 		}
-		all = all[n:]
 	}
 	for i, f := range merged {
 		if f.Omitted > 0 {

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -49,6 +50,22 @@ type NodeReport struct {
 	Reached []int32
 	// Machine is the node's node.machine, or empty.
 	Machine string
+	// Version is empty if the node runs a release that does not report it.
+	Version string
+}
+
+// Versions returns what each node runs, as far as it has answered.
+func (v *View) Versions() map[int32]string {
+	versions := map[int32]string{}
+	for id, failure := range v.Answers {
+		if failure == nil && !v.Image.HasQuiresRules(id) {
+			versions[id] = "Kafka, or Quire before 0.6.0"
+		}
+	}
+	for id, r := range v.Reports {
+		versions[id] = cmp.Or(r.Version, "0.8.0 or older")
+	}
+	return versions
 }
 
 // Silent reports whether a node was asked and did not answer, unless only the link to it is broken.

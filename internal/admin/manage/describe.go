@@ -31,7 +31,7 @@ func DescribeTolerance(t balancer.Tolerance) string {
 	case n > 0:
 		return "survives " + Failures(n)
 	case t.Quorum == 0:
-		return "survives no failure, because it needs all its voters"
+		return "survives no failure, because its quorum needs every voter that is up"
 	}
 	return "survives no failure, because of " + t.Writes.Partition
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quire-log/quire/internal/admin"
+	"github.com/quire-log/quire/internal/admin/findings"
 	"github.com/quire-log/quire/internal/base/textfile"
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/cli/connect"
@@ -30,6 +31,8 @@ const listAbout = `Lists the clients of all brokers, the busiest first. It needs
 A row joins the connections that have the same user, client id, host and library, and stays for ten minutes after the last.
 The rates are those of the last 30 to 60 seconds. With --topic, PRODUCE and CONSUME are those of that topic.
 BATCH is the mean size of a produced batch, and THROTTLED the longest delay that a quota has imposed.
+A user is marked "(old password)" while the client has a connection from before its password was changed.
+Below the table are the troubles of applications, such as logins that keep failing.
 If a broker does not answer, it shows the rest, names the broker, and exits with 1.`
 
 const listExample = `  quire client list
@@ -38,7 +41,7 @@ const listExample = `  quire client list
 
 // Command is `quire client`.
 func Command(env command.Env) *cobra.Command {
-	c := &cobra.Command{Use: "client", Short: "show which clients cause the load"}
+	c := &cobra.Command{Use: "client", Short: "show which clients cause the load, and which have trouble"}
 	return command.Group(c, map[string]string{"ls": "quire client list", "top": "quire client list"}, list(env))
 }
 
@@ -70,6 +73,7 @@ func list(env command.Env) *cobra.Command {
 		case *limit < 0:
 			return command.Usagef("--limit is negative")
 		}
+		q.User = strings.TrimPrefix(q.User, auth.UserType+":")
 		began := time.Now()
 		ctx, stop := conn.Start(context.Background())
 		defer stop()
@@ -77,11 +81,17 @@ func list(env command.Env) *cobra.Command {
 		if err != nil {
 			return target.Diagnose(ctx, began, err)
 		}
+		troubles := connect.AskApplications(ctx, target.Get, q.Group)
+		troubles.Findings = slices.DeleteFunc(troubles.Findings, func(f admin.Finding) bool { return !concerns(q, f) })
 		if *asJSON {
-			err = command.WriteJSON(env.Stdout, report)
+			err = command.WriteJSON(env.Stdout, struct {
+				admin.ClientReport
+				Applications admin.ApplicationReport `json:"applications"`
+			}{report, troubles})
 		} else {
 			writeTable(env.Stdout, q, report.Clients)
 			writeNotes(env.Stderr, q, report)
+			connect.WriteApplications(env.Stderr, troubles)
 		}
 		return errors.Join(err, target.Diagnose(ctx, began, client.Incomplete(body)))
 	}
@@ -90,7 +100,7 @@ func list(env command.Env) *cobra.Command {
 
 func ask(ctx context.Context, target *connect.AdminTarget, q clients.Query, limit int32) (r admin.ClientReport, body []byte, _ error) {
 	query := url.Values{
-		"topic": {q.Topic}, "group": {q.Group}, "user": {strings.TrimPrefix(q.User, auth.UserType+":")}, "search": {q.Search},
+		"topic": {q.Topic}, "group": {q.Group}, "user": {q.User}, "search": {q.Search},
 		"sort": {q.Sort}, "reverse": {strconv.FormatBool(q.Reverse)},
 	}
 	if limit > 0 {
@@ -107,6 +117,13 @@ func ask(ctx context.Context, target *connect.AdminTarget, q clients.Query, limi
 		err = json.Unmarshal(body, &r)
 	}
 	return r, body, err
+}
+
+// concerns reports whether a query asks for a finding. One that names no topic may be the reason why a client does not use it.
+func concerns(q clients.Query, f admin.Finding) bool {
+	ofUser := q.User == "" || slices.ContainsFunc(f.Clients, func(c findings.Client) bool { return c.User == q.User })
+	ofTopic := q.Topic == "" || f.Topic == "" || f.Topic == q.Topic
+	return ofUser && ofTopic && strings.Contains(strings.ToLower(f.Text), strings.ToLower(q.Search))
 }
 
 func writeTable(w io.Writer, q clients.Query, all []clients.Row) {
@@ -126,8 +143,12 @@ func writeTable(w io.Writer, q clients.Query, all []clients.Row) {
 		if e := r.LastError; e != nil {
 			lastError = fmt.Sprintf("%s (%s, %s ago)", e.Text, e.API, units.FormatAge(e.AgeMs))
 		}
+		user := shortened(r.User)
+		if r.OldPassword > 0 {
+			user += " (old password)"
+		}
 		rows = append(rows, []string{
-			shortened(r.ID), shortened(r.User), cmp.Or(r.Host, "-"), shortened(strings.TrimSpace(r.Software + " " + r.Version)),
+			shortened(r.ID), user, cmp.Or(r.Host, "-"), shortened(strings.TrimSpace(r.Software + " " + r.Version)),
 			command.ByteRate(rates.Produce), command.ByteRate(rates.Consume), fmt.Sprintf("%.1f/s", r.RequestRate), batch, throttled,
 			firstNames(topics), firstNames(r.Groups), lastError,
 		})
@@ -167,12 +188,15 @@ func writeNotes(w io.Writer, q clients.Query, report admin.ClientReport) {
 	if report.Truncated {
 		fmt.Fprintln(w, "A broker has more clients than it can list, so some quiet ones are left out.")
 	}
+	if slices.ContainsFunc(report.Clients, func(r clients.Row) bool { return r.OldPassword > 0 }) {
+		fmt.Fprintln(w, "A client with an old password connected before that was changed. It needs the new one for its next connection.")
+	}
 	if line := quotaCommand(&report.Clients[0], q); line != "" {
 		fmt.Fprintln(w, "To limit the first:", command.Printable(line))
 	}
 }
 
-// quotaCommand returns "" for a client without traffic, and for one that no quota can tell from others.
+// quotaCommand returns "" for a client that has no traffic, that a quota limits already, or that no quota can tell from others.
 func quotaCommand(r *clients.Row, q clients.Query) string {
 	var entity string
 	if r.User != auth.Anonymous.Name {
@@ -182,7 +206,7 @@ func quotaCommand(r *clients.Row, q clients.Query) string {
 		entity += " --client-id " + textfile.ShellQuote(r.ID)
 	}
 	switch rates := q.RatesOf(r); {
-	case entity == "" || rates == clients.Rates{}:
+	case entity == "" || rates == clients.Rates{} || r.ThrottleMs > 0:
 		return ""
 	case rates.Consume > rates.Produce:
 		return "quire quota set" + entity + " --consume SIZE"

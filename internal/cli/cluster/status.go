@@ -24,9 +24,10 @@ import (
 	"github.com/quire-log/quire/internal/private"
 )
 
-const statusAbout = `Shows the brokers and their load, the controller quorum, running operations, partitions without a leader, findings, how
-many failures the cluster can survive now, and what a power cut of all nodes would lose. --wait first waits until every node
-is up, every replica is in sync, and none moves between log directories.
+const statusAbout = `Shows the brokers with their load and versions, the controller quorum, running operations,
+partitions without a leader, findings, how many failures the cluster can survive now, and what a power cut of all nodes would lose.
+It also shows the troubles of applications, which change neither the exit code nor what --wait waits for.
+--wait first waits until every node is up, every replica is in sync, and none moves between log directories.
 With --json, powerCut.loses is "nothing" if every replica fsyncs, and "records" if the replicas of powerCut.topics do not.
 It is "unknown" if something could not be checked, such as a broker that is down. powerCut.unknown then lists it.
 Exit code: 0, or 1 if the cluster or its active controller does not answer or --wait times out, 2 usage error.`
@@ -178,12 +179,15 @@ func (c *clusterCommand) showStatus(st *admin.Status) {
 	}
 	c.say("")
 	command.WriteTable(c.env.Stdout, []string{"BROKER", "RACK", "STATE", "REPLICAS", "BEHIND", "LEADERS", "SIZE", "FREE"}, rows)
+	c.showVersions(st.Versions)
 	c.showOperations(st.ClusterReport)
 	c.showElections(st.Elections)
 
 	switch {
 	case st.FindingsError != "":
 		c.say("\nFindings are not shown: %s", st.FindingsError)
+	case len(st.Findings) == 0 && st.Applications != nil && len(st.Applications.Findings) > 0:
+		c.say("\nThe cluster itself needs no attention.")
 	case len(st.Findings) == 0:
 		c.say("\nNothing needs attention.")
 	default:
@@ -194,6 +198,25 @@ func (c *clusterCommand) showStatus(st *admin.Status) {
 			c.say("    Fix: %s", command.Printable(f.Fix))
 		}
 	}
+	if st.Applications != nil {
+		connect.WriteApplications(c.env.Stdout, *st.Applications)
+	}
+}
+
+func (c *clusterCommand) showVersions(versions map[int32]string) {
+	if len(versions) == 0 {
+		c.say("The broker that answered runs 0.8.0 or older. To see each node's version, name an upgraded one with --bootstrap-server.")
+		return
+	}
+	nodes := map[string][]int32{}
+	for _, id := range slices.Sorted(maps.Keys(versions)) {
+		nodes[versions[id]] = append(nodes[versions[id]], id)
+	}
+	var parts []string
+	for _, version := range slices.Sorted(maps.Keys(nodes)) {
+		parts = append(parts, command.Printable(version)+" on "+units.Nodes("node", nodes[version]))
+	}
+	c.say("Version: %s.", strings.Join(parts, "; "))
 }
 
 func survives(n int) string {

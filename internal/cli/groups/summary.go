@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/quire-log/quire/internal/admin"
+	"github.com/quire-log/quire/internal/admin/findings"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
@@ -32,6 +33,16 @@ type groupSummary struct {
 	totalLag
 	Partitions []partitionSummary `json:"partitions"`
 	Members    []memberSummary    `json:"members"`
+	Throttled  []admin.Finding    `json:"throttled,omitempty"`
+}
+
+// findQuotas looks for quotas that hold the members back. Kafka does not know them.
+func (s *groupSummary) findQuotas(ctx context.Context, a *client.Admin) {
+	if len(s.Members) == 0 || s.Lag == nil || *s.Lag == 0 {
+		return
+	}
+	all := connect.AskApplications(ctx, a.QueryAdmin, s.Name).Findings
+	s.Throttled = slices.DeleteFunc(all, func(f admin.Finding) bool { return f.Kind != findings.Throttled })
 }
 
 type partitionSummary struct {
@@ -87,6 +98,7 @@ func groupDescribe(env command.Env) *cobra.Command {
 			}
 			missing := measureLag(ctx, a, s)
 			s.findStuck()
+			s.findQuotas(ctx, a)
 			if *asJSON {
 				return errors.Join(command.WriteJSON(env.Stdout, s), missing)
 			}
@@ -166,6 +178,7 @@ func (s *groupSummary) write(w io.Writer) {
 		fmt.Fprintln(w, "\nA negative lag is an offset beyond the log's end, so the group may skip new records. quire group reset moves it back.")
 	}
 	s.writeStuck(w)
+	connect.WriteApplications(w, admin.ApplicationReport{Findings: s.Throttled})
 	if members != nil {
 		fmt.Fprintln(w)
 		command.WriteTable(w, header, members)

@@ -28,6 +28,11 @@ const (
 
 // A Log is safe for concurrent use.
 type Log struct {
+	// IsUser reports whether a name is that of an existing user. It is set before the first login.
+	IsUser func(name string) bool
+
+	streaks streaks
+
 	out  slog.Handler
 	file io.Closer    // nil if out is the node's log
 	node *slog.Logger // also gets the events that cannot be written to the file
@@ -43,6 +48,7 @@ type limiter struct {
 // Open returns a Log that appends JSON lines to a file and rotates it, or that writes to the node's log if path is empty.
 func Open(path string, node *slog.Logger) (*Log, error) {
 	l := &Log{out: node.Handler(), node: node}
+	l.streaks.byKey = map[streakKey]*Streak{}
 	for _, kind := range []*limiter{&l.logins, &l.failedLogins, &l.denials, &l.failedChanges, &l.unknownChanges, &l.validations} {
 		kind.Limiter = rate.NewLimiter(eventsPerSecond, eventsBurst)
 	}
@@ -100,26 +106,42 @@ func clip(text string) string {
 	return strings.Clone(text)
 }
 
+// An Attempt is a login, whether or not it succeeds.
+type Attempt struct {
+	Listener        string
+	Host            netip.Addr
+	Mechanism, User string
+	ClientID        string // empty over HTTP, and in a TLS handshake
+}
+
 // Login records a login, or with err its failure.
-func (l *Log) Login(listener string, host netip.Addr, mechanism, user string, err error) {
+func (l *Log) Login(a Attempt, err error) {
 	if l == nil {
 		return
 	}
-	args := []any{"listener", listener, "mechanism", clip(mechanism), "user", clip(user)}
-	if err != nil {
-		l.write(&l.failedLogins, "login-failed", host, append(args, "reason", clip(err.Error()))...)
-	} else {
-		l.write(&l.logins, "login", host, args...)
+	args := []any{"listener", a.Listener, "mechanism", clip(a.Mechanism), "user", clip(a.User)}
+	if err == nil {
+		l.write(&l.logins, "login", a.Host, args...)
+		return
+	}
+	l.write(&l.failedLogins, "login-failed", a.Host, append(args, "reason", clip(err.Error()))...)
+	if a.User != "" || a.ClientID != "" { // a port scan or a health check has neither
+		l.noteFailedLogin(a, err)
 	}
 }
 
 // Denied records a refused operation.
 func (l *Log) Denied(d acl.Denial) {
-	if l != nil {
-		l.write(&l.denials, "denied", d.Host, "principal", clip(d.Principal.String()), "clientId", clip(d.ClientID),
-			"operation", d.Operation.String(), "resourceType", d.Resource.String(), "resource", clip(d.Name), "reason", clip(d.Decision.Reason()))
+	if l == nil {
+		return
 	}
+	l.write(&l.denials, "denied", d.Host, "principal", clip(d.Principal.String()), "clientId", clip(d.ClientID),
+		"operation", d.Operation.String(), "resourceType", d.Resource.String(), "resource", clip(d.Name), "reason", clip(d.Decision.Reason()))
+	l.noteDenial(d)
 }
+
+// Writes reports whether events go anywhere.
+func (l *Log) Writes() bool { return l != nil && l.out != slog.DiscardHandler }
 
 // Change records an administrative request and its outcome.
 func (l *Log) Change(s acl.Session, req kmsg.Request, resp kmsg.Response) {

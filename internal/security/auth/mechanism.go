@@ -36,6 +36,7 @@ type Result struct {
 	Claimed   string    // the unproven name that the client gave, for the audit log
 	Principal Principal // zero until the client is logged in
 	Expires   time.Time // of the credential; zero: never
+	Password  PasswordID
 }
 
 // A Failure is an attempt that failed.

@@ -8,6 +8,7 @@ import (
 	"crypto/subtle"
 	"encoding/base64"
 	"hash"
+	"hash/crc32"
 	"strconv"
 )
 
@@ -65,6 +66,14 @@ type Credential struct {
 	Iterations                 int32
 	// Origin is comparable. It stays the same when the password changes, but not when the user is deleted and created again.
 	Origin any
+}
+
+// A PasswordID tells a user's SCRAM credential from its earlier ones. It is 0 for every other login.
+type PasswordID uint32
+
+// PasswordOf returns the id of the credential with a stored key.
+func PasswordOf(storedKey []byte) PasswordID {
+	return PasswordID(max(crc32.ChecksumIEEE(storedKey), 1))
 }
 
 // Scram is a SCRAM mechanism of RFC 5802 and RFC 7677, without channel binding: neither side sends the password, each
@@ -139,7 +148,7 @@ func (e *scramExchange) Result() (r Result) {
 	case e.done && e.first.tokenAuth:
 		r.Principal, r.Expires = Principal{Type: UserType, Name: e.token.Owner, TokenAuthenticated: true}, e.token.Expires
 	case e.done:
-		r.Principal = User(e.first.user)
+		r.Principal, r.Password = User(e.first.user), PasswordOf(e.credential.StoredKey)
 	}
 	return r
 }

@@ -84,6 +84,9 @@ func (m *Manager) measure(kind Kind, c Client, now time.Time, use func(s *sensor
 	}
 	wait := use(s, limit)
 	s.used, s.throttled = now, s.throttled+wait
+	if wait > 0 {
+		s.held.add(wait, limit, now)
+	}
 	return wait
 }
 

@@ -21,6 +21,7 @@ type sensor struct {
 	debt      fetchDebt // for Fetch
 	used      time.Time
 	throttled time.Duration // in total
+	held      backlog
 }
 
 // A rate is usage that is measured over Windows.

@@ -126,6 +126,8 @@ func endpoints() []endpoint {
 		{"GET", "/events", anyBroker, listEvents},
 		{"GET", "/timeline", anyBroker, showTimeline},
 		{"GET", "/permissions", anyBroker, listPermissions},
+		{"GET", "/applications", anyBroker, listTroubles},
+		{"GET", group + "/troubles", anyBroker, listTroubles},
 		{"GET", "/clients", anyBroker, listClients},
 		{"GET", "/brokers/{broker}/configs", namedBroker, describeBrokerConfigs},
 		{"GET", "/operations", anyBroker, listOperations},
@@ -252,7 +254,7 @@ func (a *API) run(ctx context.Context, r Request, claim *requestClaim) (any, err
 		return nil, badRequest("invalid query: %v", err)
 	}
 	c.session = acl.Session{
-		Authorizer: a.node.Authorizer, Principal: r.Caller.principal(), Host: r.Caller.Address, ClientID: "quire-console",
+		Authorizer: a.node.Authorizer, Principal: r.Caller.principal(), Host: r.Caller.Address, ClientID: admin.ConsoleClientID,
 	}
 	c.client = wire.LocalClient{Server: a.node.Server(), Session: c.session}
 	owner, err := m.endpoint.owner(c)

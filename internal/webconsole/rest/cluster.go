@@ -24,6 +24,8 @@ type cluster struct {
 	Partitions int      `json:"partitions"`
 	Brokers    []broker `json:"brokers"`
 	Quorum     *quorum  `json:"quorum"`
+	// Versions has what each node runs, if it has answered.
+	Versions map[int32]string `json:"versions"`
 }
 
 type broker struct {
@@ -73,6 +75,7 @@ type quorumReplica struct {
 func describeCluster(c *call) (any, error) {
 	return gather(c, nil, c.usage, func(usages []usage, gaps Gaps) (any, error) {
 		v := cluster{Gaps: gaps, ID: c.node.ClusterID, Topics: c.img.TopicCount(), Partitions: c.img.PartitionCount(), Brokers: c.brokers(usages)}
+		v.Versions = c.view().Versions()
 		for t := range c.img.Topics() {
 			if c.view().Count(&v.Counts, t); hiddenByDefault(t.Name) {
 				v.Internal++

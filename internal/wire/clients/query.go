@@ -40,7 +40,7 @@ func (q Query) Matches(r *Row) bool {
 	has := func(name string) bool { return strings.Contains(strings.ToLower(name), part) }
 	return slices.ContainsFunc([]string{r.User, r.ID, r.Host, r.Software + " " + r.Version}, has) ||
 		slices.ContainsFunc(r.Groups, has) || slices.ContainsFunc(r.Topics, func(t Topic) bool { return has(t.Name) }) ||
-		(r.LastError != nil && has(r.LastError.Text))
+		(r.LastError != nil && has(r.LastError.Text)) || (r.OldPassword > 0 && has("old password"))
 }
 
 // RatesOf returns a client's rates on the query's topic, or on all if it has none.

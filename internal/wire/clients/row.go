@@ -41,6 +41,7 @@ type Row struct {
 	ConsumedBytes  int64    `json:"consumedBytes"`
 	IdleMs         int64    `json:"idleMs"`
 	Connections    int      `json:"connections"`
+	OldPassword    int      `json:"oldPassword,omitempty"` // the connections that logged in before the password was changed
 	Brokers        []int32  `json:"brokers"`
 	Topics         []Topic  `json:"topics"` // the busiest first
 	MoreTopics     bool     `json:"moreTopics,omitempty"`
@@ -127,6 +128,7 @@ func (r *Row) add(other Row) {
 	r.ProducedBytes += other.ProducedBytes
 	r.ConsumedBytes += other.ConsumedBytes
 	r.Connections += other.Connections
+	r.OldPassword += other.OldPassword
 	r.ThrottleMs, r.IdleMs = max(r.ThrottleMs, other.ThrottleMs), min(r.IdleMs, other.IdleMs)
 	r.Brokers, r.Groups = append(r.Brokers, other.Brokers...), append(r.Groups, other.Groups...)
 	r.Topics, r.MoreTopics = append(r.Topics, other.Topics...), r.MoreTopics || other.MoreTopics

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/lock"
+	"github.com/quire-log/quire/internal/security/auth"
 )
 
 const (
@@ -24,6 +25,8 @@ type Key struct {
 	User, ID          string
 	Host              netip.Addr
 	Software, Version string
+	// Password keeps the connections from before a change of the password apart. Merge joins their rows.
+	Password auth.PasswordID
 }
 
 // A Table has the clients of one broker. It is safe for concurrent use.
@@ -123,7 +126,8 @@ func (t *Table) Len() int {
 }
 
 // Rows returns the clients in no order. evicted counts the rows that a full table has dropped in the time that the rates cover.
-func (t *Table) Rows(node int32, at time.Time) (rows []Row, evicted int) {
+// isReplaced, unless it is nil, reports whether a user's password has changed since a login.
+func (t *Table) Rows(node int32, at time.Time, isReplaced func(user string, old auth.PasswordID) bool) (rows []Row, evicted int) {
 	now := at.Sub(t.began)
 	t.mu.Lock()
 	t.expire(now)
@@ -133,6 +137,9 @@ func (t *Table) Rows(node int32, at time.Time) (rows []Row, evicted int) {
 	rows = make([]Row, len(all))
 	for i, c := range all {
 		rows[i] = c.row(node, now)
+		if c.key.Password != 0 && isReplaced != nil && isReplaced(c.key.User, c.key.Password) {
+			rows[i].OldPassword = rows[i].Connections
+		}
 	}
 	return rows, current + last
 }

@@ -11,7 +11,7 @@ import (
 )
 
 func keyOf(id string) Key {
-	return Key{"ann", id, netip.MustParseAddr("192.0.2.7"), "librdkafka", "2.3.0"}
+	return Key{"ann", id, netip.MustParseAddr("192.0.2.7"), "librdkafka", "2.3.0", 0}
 }
 
 // produce sends one batch on a new connection, some time after the table began.
@@ -23,7 +23,7 @@ func produce(t *Table, id, topic string, at time.Duration, bytes int64) *Client 
 }
 
 func rowsAt(t *Table, at time.Duration) []Row {
-	rows, _ := t.Rows(1, t.began.Add(at))
+	rows, _ := t.Rows(1, t.began.Add(at), nil)
 	Query{}.Order(rows)
 	return rows
 }
@@ -62,7 +62,7 @@ func TestAFullTableKeepsItsBusiestClients(t *testing.T) {
 			c.UsedGroup(fmt.Sprint("group", n))
 		}
 	}
-	rows, evicted := table.Rows(1, table.began.Add(time.Second))
+	rows, evicted := table.Rows(1, table.began.Add(time.Second), nil)
 	Query{}.Order(rows)
 	topics := 0
 	for _, r := range rows {
@@ -89,7 +89,7 @@ func TestMergeAndQuery(t *testing.T) {
 	c.Throttled(time.Second)
 	c.Failed("Produce", "NEW")
 	produce(two, "logger", "logs", 0, 9000).Appended("orders", 1)
-	others, _ := two.Rows(2, two.began.Add(time.Second))
+	others, _ := two.Rows(2, two.began.Add(time.Second), nil)
 	rows := Merge(append(rowsAt(one, time.Second), others...))
 	want := Row{
 		Identity: Identity{"ann", "shop", "192.0.2.7", "librdkafka", "2.3.0"}, Rates: Rates{Produce: 400}, RequestRate: 2, BatchRate: 2,

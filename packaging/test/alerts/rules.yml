@@ -195,5 +195,20 @@ tests:
           - exp_labels: {job: q, group: billing, topic: orders, severity: warning}
             exp_annotations:
               summary: Group billing is 20m 0s behind on topic orders
-              description: Start or add consumers. quire group lag shows the partitions, and quire group events why members leave.
+              description: quire group describe says whether it is stuck or held back by a quota. Otherwise start or add consumers.
               runbook_url: docs/how-to/troubleshoot.md#a-group-falls-behind
+
+  - name: an application has trouble on two brokers
+    interval: 1m
+    input_series:
+      - {series: 'quire_application_finding{job="q", instance="a", kind="logins_failing", user="shop"}', values: 1+0x10}
+      - {series: 'quire_application_finding{job="q", instance="b", kind="logins_failing", user="shop"}', values: 1+0x10}
+    alert_rule_test:
+      - eval_time: 8m
+        alertname: QuireApplicationTrouble
+        exp_alerts:
+          - exp_labels: {job: q, kind: logins_failing, user: shop, severity: warning}
+            exp_annotations:
+              summary: 'An application (shop) has trouble: logins_failing'
+              description: quire client list names the client, the cause and the remedy. The cluster itself may be healthy.
+              runbook_url: docs/how-to/troubleshoot.md#an-application-does-not-work

@@ -5,6 +5,7 @@ import { count, duration, size, unknown } from '../lib/format.js';
 import { opens, searchField } from '../lib/forms.js';
 import { groupPath, param, topicPath, withParams } from '../lib/router.js';
 import { badge, explained, heading, html, link, loaded, muted, notice, pager, pageSize, pageStart, stats, table } from '../lib/widgets.js';
+import { troubleCard, useTroubles } from './overview.js';
 import { SetQuotas } from './quotas.js';
 
 /** @import { Column, Content } from '../lib/widgets.js' */
@@ -26,6 +27,7 @@ const identity = (c) => JSON.stringify([c.user, c.clientId, c.host, c.software, 
 
 /** @param {Api.Client} c */
 const who = (c) => html`<b>${c.clientId || '(no id)'}</b>${c.connections === 0 && [' ', badge('disconnected')]}
+  ${c.oldPassword && badge(explained('old password', 'It needs the new password for its next connection'), 'warn')}
   <small>${c.user} at ${c.host || 'this process'}</small>
   <small>${`${c.software} ${c.softwareVersion}`.trim() || 'Unknown library'}</small>`;
 
@@ -94,4 +96,4 @@ export function ClientTable({ topic }) {
     </section>`;
 }
 
-export const Clients = () => html`${heading('Clients', [])}${h(ClientTable, { topic: '' })}`;
+export const Clients = () => html`${heading('Clients', [])}${troubleCard(useTroubles())}${h(ClientTable, { topic: '' })}`;

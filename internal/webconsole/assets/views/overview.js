@@ -5,7 +5,7 @@ import { useApi } from '../lib/api.js';
 import { byteSteps, Chart } from '../lib/chart.js';
 import { count, plural, relative, sentence, size, sum, unknown } from '../lib/format.js';
 import { groupPath, partitionPath, topicPath } from '../lib/router.js';
-import { badge, bar, card, code, empty, heading, html, link, loaded, muted, stats, table, withCommands } from '../lib/widgets.js';
+import { badge, bar, card, code, empty, heading, html, link, loaded, muted, notice, stats, table, withCommands } from '../lib/widgets.js';
 
 /** @import { Resource } from '../lib/api.js' */
 
@@ -55,6 +55,9 @@ const kinds = {
   stray_directories: ['Records are kept outside any replica'],
   hanging_transaction: ['A transaction is hanging', ''],
   remote_storage: ['Remote storage fails', '/retention'],
+  logins_failing: ['A client cannot log in'],
+  denied: ['A client keeps being denied'],
+  throttled: ['A quota holds an application back'],
 };
 
 /**
@@ -82,11 +85,14 @@ function titleOf(f) {
   return kinds[f.kind] ?? [f.kind];
 }
 
+/** The topic or group of a denial need not exist. @type {Record<string, string>} */
+const securityPaths = { logins_failing: '/security', denied: '/security/acls' };
+
 /** @param {Api.Finding[]} alike */
 function finding([f, ...others]) {
   const [title, view] = titleOf(f);
   const topicView = f.topic && (view === undefined ? `${topicPath(f.topic)}/configs` : partitionPath(f.topic, f.partition ?? 0) + view);
-  const path = f.group ? groupPath(f.group) : topicView;
+  const path = securityPaths[f.kind] ?? (f.group ? groupPath(f.group) : topicView);
   return html`<li>
     <h3>${path ? link(path, title) : title}${levelBadge(f)}</h3>
     <p>${withCommands(f.text)} ${others.length > 0 && `Also on ${plural(others.length, 'other broker')}.`}</p>
@@ -94,13 +100,28 @@ function finding([f, ...others]) {
   </li>`;
 }
 
-/** @param {Api.Finding[]} findings */
-function findingCard(findings) {
+/** @param {string} label @param {Api.Finding[][]} all */
+const findingList = (label, all) => [
+  html`<ul class="findings" aria-label=${label}>${all.slice(0, findingsShown).map(finding)}</ul>`,
+  all.length > findingsShown && html`<details class="findings-rest"><summary>${count(all.length - findingsShown)} more</summary>
+    <ul class="findings" aria-label=${`More ${label.toLowerCase()}`}>${all.slice(findingsShown).map(finding)}</ul></details>`,
+];
+
+/** @param {Api.Finding[]} findings @param {boolean} calm whether the applications have no trouble either */
+function findingCard(findings, calm) {
   const all = bySubject(findings);
-  const list = html`<ul class="findings" aria-label="Findings">${all.slice(0, findingsShown).map(finding)}</ul>`;
-  const rest = all.length > findingsShown && html`<details class="findings-rest"><summary>${count(all.length - findingsShown)} more</summary>
-    <ul class="findings" aria-label="More findings">${all.slice(findingsShown).map(finding)}</ul></details>`;
-  return card('Needs attention', all.length === 0 ? empty('Nothing needs attention.') : [list, rest], muted(plural(all.length, 'finding')));
+  const none = calm ? 'Nothing needs attention.' : 'The cluster itself needs no attention.';
+  return card('Needs attention', all.length === 0 ? empty(none) : findingList('Findings', all), muted(plural(all.length, 'finding')));
+}
+
+/** Each answer asks all brokers. @param {string} path @returns {Api.Applications | undefined} */
+export const useTroubles = (path = '/applications') => useApi(path, { every: 5000 }).data;
+
+/** Is absent while no application has trouble. @param {Api.Applications | undefined} troubles */
+export function troubleCard(troubles) {
+  if (!troubles?.findings.length) return false;
+  const list = findingList('Troubles of applications', troubles.findings.map((f) => [f]));
+  return card('Applications', [list, troubles.unchecked?.map((text) => notice(sentence(text)))], muted(plural(troubles.findings.length, 'finding')));
 }
 
 const levelTones = { ok: 'ok', unknown: 'plain', warning: 'warn', problem: 'bad' };
@@ -208,17 +229,17 @@ const disk = (d) => html`<div class="disk">
 /** A broker that does not answer is down, whether it is fenced yet or not. @param {Api.Broker} b */
 export const stateBadge = (b) => badge(b.down ? 'down' : b.state, b.state === 'running' ? 'ok' : 'bad');
 
-/** @param {Api.Broker[]} brokers */
-const brokerCard = (brokers) => card('Brokers', table('Brokers', brokers, [
-  ['Broker', (b) => html`<b>${link(`/brokers/${b.id}`, b.id)}</b> ${b.rack && muted(b.rack)}`], ['State', stateBadge],
+/** @param {Api.Cluster} cluster */
+const brokerCard = ({ brokers, versions }) => card('Brokers', table('Brokers', brokers, [
+  ['Broker', (b) => html`<b>${link(`/brokers/${b.id}`, b.id)}</b> ${b.rack && muted(b.rack)}`], ['State', stateBadge], ['Version', (b) => versions[b.id] ?? unknown],
   ['Listeners', (b) => b.endpoints.map((e) => html`<div>${code(e)}</div>`)],
   ['Leads', (b) => count(b.usage?.leaders), 'num'], ['Connections', (b) => count(b.usage?.connections), 'num'], ['Disks', (b) => b.usage?.disks.map(disk)],
 ]));
 
 const voterTones = { active: 'info', up: 'ok', down: 'bad', stalled: 'bad', behind: 'warn', unknown: '' };
 
-/** Has a row for each voter, also without a controller, and for the observers. @param {Api.Health | undefined} health @param {Api.Quorum | null} q */
-function quorumCard(health, q) {
+/** Has a row for each voter, also without a controller, and for the observers. @param {Api.Health | undefined} health @param {Api.Quorum | null} q @param {Api.Cluster} cluster */
+function quorumCard(health, q, { brokers, versions }) {
   const voters = health?.voters ?? [];
   const withoutLeader = health?.behind ? badge('Unknown') : badge('No active controller', 'bad');
   const replicas = q?.replicas ?? [];
@@ -227,7 +248,7 @@ function quorumCard(health, q) {
     ...replicas.filter((r) => !r.voter).map((replica) => ({ id: replica.id, role: 'observer', state: unknown, replica })),
   ];
   return card('Controller quorum', table('Controller quorum', rows, [
-    ['Node', (r) => html`<b>${r.id}</b>`], ['Role', (r) => r.role], ['State', (r) => r.state],
+    ['Node', (r) => html`<b>${r.id}</b> ${brokers.every((b) => b.id !== r.id) && muted(versions[r.id] ?? '')}`], ['Role', (r) => r.role], ['State', (r) => r.state],
     ['Lag', ({ replica }) => q && replica && replica.logEndOffset >= 0 ? count(Math.max(0, q.highWatermark - replica.logEndOffset)) : unknown, 'num'],
     ['Last fetch', ({ replica }) => replica && replica.lastFetch > 0 ? relative(replica.lastFetch) : unknown, 'num'],
   ], { none: 'Loading…' }), q ? muted(`Epoch ${q.epoch} · offset ${count(q.highWatermark)}`) : withoutLeader);
@@ -236,6 +257,7 @@ function quorumCard(health, q) {
 /** @param {{cluster: Api.Cluster, health?: Api.Health}} props */
 function Dashboard({ cluster, health }) {
   const points = useRates(cluster.brokers);
+  const troubles = useTroubles();
   // The two answers are polled apart, so the cluster's may still have a controller that is gone.
   const controllerGone = health?.voters.length && !health.voters.some((v) => v.state === 'active');
   const quorum = controllerGone ? null : cluster.quorum;
@@ -248,14 +270,15 @@ function Dashboard({ cluster, health }) {
     Topics: [count(cluster.topics - cluster.internalTopics), cluster.internalTopics > 0 && html` <small>and ${count(cluster.internalTopics)} internal</small>`], Partitions: count(cluster.partitions), 'Under-replicated': alarm(cluster.underReplicated), Offline: alarm(cluster.offline),
     Produced: perSecond(points.at(-1)?.[1]), Fetched: perSecond(points.at(-1)?.[2]),
   })}
+    ${troubleCard(troubles)}
     <div class="columns">
-      ${health?.findings && findingCard(health.findings)}
+      ${health?.findings && findingCard(health.findings, !troubles?.findings.length)}
       <div class="stack">
-        ${quorumCard(health, quorum)}
+        ${quorumCard(health, quorum, cluster)}
         ${hasCounters(cluster.brokers) && card('Throughput', h(Chart, { label: 'Bytes produced and fetched per second', series: ['Produced', 'Fetched'], points, steps: byteSteps, format: perSecond }), muted('The last minutes'))}
       </div>
     </div>
-    ${brokerCard(cluster.brokers)}${may('Alter') && h(Events, {})}`;
+    ${brokerCard(cluster)}${may('Alter') && h(Events, {})}`;
 }
 
 export function Overview() {
