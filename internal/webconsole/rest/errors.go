@@ -21,6 +21,8 @@ type statusError struct {
 	status  int
 	Message string `json:"error"`
 	Code    string `json:"code,omitempty"` // Kafka's name of the error
+	// Unanswered means that the result of the request is unknown, so a change may have been made.
+	Unanswered bool `json:"unanswered,omitempty"`
 }
 
 func (e *statusError) Error() string { return e.Message }
@@ -37,11 +39,16 @@ func unavailable(format string, a ...any) error {
 	return Errorf(http.StatusServiceUnavailable, format, a...)
 }
 
+// unanswered returns the error of a request whose result is unknown.
+func unanswered(format string, a ...any) *statusError {
+	return &statusError{status: http.StatusServiceUnavailable, Message: fmt.Sprintf(format, a...), Unanswered: true}
+}
+
 // Encode returns the response for an error.
 func Encode(err error) (status int, body []byte) {
-	e := &statusError{status: http.StatusInternalServerError, Message: err.Error()}
+	e := &statusError{status: http.StatusInternalServerError, Message: err.Error(), Unanswered: errors.Is(err, context.DeadlineExceeded)}
 	if known, ok := errors.AsType[*statusError](err); ok {
-		e.status, e.Code = known.status, known.Code
+		e.status, e.Code, e.Unanswered = known.status, known.Code, known.Unanswered
 	} else if _, ok := errors.AsType[*storage.OutOfRangeError](err); ok || errors.Is(err, inspect.ErrOnlyRemote) {
 		e.status = http.StatusNotFound
 	} else if errors.Is(err, wire.ErrLongString) {
@@ -54,7 +61,7 @@ func Encode(err error) (status int, body []byte) {
 		e.status = http.StatusServiceUnavailable
 	}
 	if err == context.DeadlineExceeded {
-		e.Message = "the cluster did not answer in time: see the overview for what is down, and try again"
+		e.Message = "the cluster did not answer in time: see the overview for what is down"
 	}
 	body, _ = json.Marshal(e) // strings always encode
 	return e.status, body
@@ -81,6 +88,8 @@ func kafkaError(code int16, message *string) error {
 		e.status = http.StatusNotFound
 	case kerr.TopicAlreadyExists, kerr.UnknownMemberID:
 		e.status = http.StatusConflict
+	case kerr.RequestTimedOut, kerr.NetworkException, kerr.NotEnoughReplicasAfterAppend:
+		e.status, e.Unanswered = http.StatusServiceUnavailable, true
 	default:
 		if k.Retriable {
 			e.status, e.Message = http.StatusServiceUnavailable, strings.TrimSuffix(e.Message, ".")+": try again"

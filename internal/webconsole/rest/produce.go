@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -44,6 +45,13 @@ func produce(c *call) (any, error) {
 	}
 	if err = w.Write(c.ctx, r, 0); err == nil {
 		err = w.Flush(c.ctx)
+	}
+	if len(w.Result().Doubtful) > 0 {
+		doubt := unanswered("%v", err)
+		if k, ok := errors.AsType[*kerr.Error](err); ok {
+			doubt.Code = k.Message
+		}
+		return nil, doubt
 	}
 	return map[string]any{"partition": n, "offset": w.Result().Offset}, withStatus(err)
 }

@@ -149,7 +149,7 @@ func (c *call) awaitBatches(t *metadata.Topic, partition int32, from, to record.
 		empty := data.Size == 0
 		switch data.Release(); {
 		case fetchErr != nil && errors.As(err, new(*storage.RemoteError)) && !errors.Is(err, storage.ErrRemotePending):
-			return nil, &statusError{http.StatusServiceUnavailable, err.Error(), kerr.KafkaStorageError.Message}
+			return nil, &statusError{status: http.StatusServiceUnavailable, Message: err.Error(), Code: kerr.KafkaStorageError.Message}
 		case errors.Is(err, storage.ErrRemotePending):
 			return nil, err
 		case fetchErr != nil || err != nil || empty:

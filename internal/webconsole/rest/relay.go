@@ -82,7 +82,7 @@ func (a *API) relay(ctx context.Context, broker int32, r Request) (json.RawMessa
 }
 
 func silentBroker(id int32, cause error) error {
-	return unavailable("broker %d does not answer: %s", id, peer.Explain(cause))
+	return unanswered("broker %d does not answer: %s", id, peer.Explain(cause))
 }
 
 // relayToBroker serves a request on a node that is only a controller.

@@ -1,4 +1,5 @@
 import { useEffect, useState } from 'preact/hooks';
+import { sentence } from './format.js';
 
 const pollMs = 2000;
 const timeoutMs = 30_000;
@@ -7,10 +8,14 @@ const timeoutMs = 30_000;
 export const nodeDown = 'This node does not answer. It may have stopped.';
 
 export class ApiError extends Error {
-  /** @param {number} status 0 without a response @param {string} message */
-  constructor(status, message) {
+  /**
+   * @param {number} status 0 without a response @param {string} message
+   * @param {boolean} unanswered the request may have been carried out, but its result has not come back
+   */
+  constructor(status, message, unanswered = false) {
     super(message);
     this.status = status;
+    this.unanswered = unanswered;
   }
 
   /** Whether the same request may succeed later. */
@@ -27,7 +32,7 @@ export const asApiError = (error) => error instanceof ApiError ? error : new Api
  * @param {string} method @param {string} path @param {unknown} [body] @param {AbortSignal} [signal]
  * @returns {Promise<T>}
  */
-export async function request(method, path, body, signal) {
+async function send(method, path, body, signal) {
   let response, result;
   try {
     response = await fetch(`/api/v1${path}`, {
@@ -36,12 +41,37 @@ export async function request(method, path, body, signal) {
     });
     result = await response.json();
   } catch {
-    throw new ApiError(response?.ok === false ? response.status : 0, response?.ok === false ? `The request failed with HTTP status ${response.status}.` : nodeDown);
+    if (response?.ok !== false) throw new ApiError(0, nodeDown, true);
+    throw new ApiError(response.status, `The request failed with HTTP status ${response.status}.`, response.status >= 500); // of a proxy
   }
   if (response.status === 401 && !path.startsWith('/session')) dispatchEvent(new Event('quire:signed-out'));
-  if (!response.ok) throw new ApiError(response.status, result.error);
+  if (!response.ok) throw new ApiError(response.status, result.error, result.unanswered);
   return result;
 }
+
+/**
+ * Sends a change. If its result does not come back, the error says that it may have happened.
+ * @template T
+ * @param {string} doubt says so @param {string} method @param {string} path @param {unknown} [body] @param {AbortSignal} [signal]
+ * @returns {Promise<T>}
+ */
+export const requestChange = (doubt, method, path, body, signal) => send(method, path, body, signal).catch((error) => {
+  if (!error.unanswered) throw error;
+  throw new ApiError(error.status, `${doubt}, so check before you try again. ${sentence(error.message)}`, true);
+});
+
+/** Sends a POST that changes nothing. @template T @param {string} path @param {unknown} body @param {AbortSignal} [signal] @returns {Promise<T>} */
+export const query = (path, body, signal) => send('POST', path, body, signal);
+
+/**
+ * Sends a request. Unless it is a GET or concerns the session, it counts as a change.
+ * @template T
+ * @param {string} method @param {string} path @param {unknown} [body] @param {AbortSignal} [signal]
+ * @returns {Promise<T>}
+ */
+export const request = (method, path, body, signal) => method === 'GET' || path.startsWith('/session')
+  ? send(method, path, body, signal)
+  : requestChange('The change may have been made', method, path, body, signal);
 
 /** Makes every polled resource load again now. */
 export const refresh = () => dispatchEvent(new Event('quire:changed'));
@@ -61,7 +91,7 @@ export async function pause(ms) {
  * Loads a route and polls it. The last data stays while another path loads, during a transient failure, and until a new login.
  * @template T
  * @param {string | null} path null loads nothing
- * @param {{every?: number, body?: unknown, version?: unknown}} [options] every: 0 loads once per path and version; a body is POSTed
+ * @param {{every?: number, body?: unknown, version?: unknown}} [options] every: 0 ends with the first lasting answer for a path and version; a body is POSTed
  * @returns {Resource<T>}
  */
 export function useApi(path, { every = pollMs, body, version } = {}) {
@@ -74,22 +104,23 @@ export function useApi(path, { every = pollMs, body, version } = {}) {
     const { signal } = controller;
     if (every) addEventListener('quire:changed', () => setChanges((n) => n + 1), { signal });
     (async () => {
-      let signedOut;
+      let again;
       do {
-        signedOut = false;
+        again = false;
         try {
-          const data = await request(body ? 'POST' : 'GET', path, body, signal);
+          const data = await send(body ? 'POST' : 'GET', path, body, signal);
           if (!signal.aborted) setState({ data, key });
         } catch (thrown) {
           const error = asApiError(thrown);
-          signedOut = error.status === 401 && path !== '/session';
+          const signedOut = error.status === 401 && path !== '/session';
+          again = signedOut || error.transient;
           if (!signal.aborted && !signedOut) {
             setState((old) => ({ error, key, data: error.transient && old.key === key ? old.data : undefined }));
           }
           if (error.status === 403) return; // each denial is audited
         }
-        await pause(signedOut ? pollMs : every);
-      } while ((every || signedOut) && !signal.aborted);
+        await pause(again ? pollMs : every);
+      } while ((every || again) && !signal.aborted);
     })();
     return () => controller.abort();
   }, [key, changes]);

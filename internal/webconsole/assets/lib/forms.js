@@ -3,6 +3,7 @@ import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { asApiError, refresh } from './api.js';
 import { localTime, sentence } from './format.js';
 import { param, setParams } from './router.js';
+import { askBeforeBack, askBeforeUnload, mayDiscard } from './unsent.js';
 import { button, html, notice } from './widgets.js';
 
 /** @import { Content } from './widgets.js' */
@@ -55,12 +56,15 @@ export const positionField = (kind, initial) => kind === 'time'
 /** @param {string} kind @param {Values} values */
 export const positionOf = (kind, { at }) => kind === 'time' ? new Date(at).getTime() : at;
 
-/** Reads lines of name=value. @param {string} text */
-export const pairs = (text) => text.split(/\r?\n/).filter((line) => line.trim()).map((line) => {
+/** Splits name=value, and keeps all spaces. @param {string} line */
+export function pair(line) {
   const at = line.indexOf('=');
   if (at < 0) throw new Error(`Expected name=value, got “${line}”.`);
-  return [line.slice(0, at).trim(), line.slice(at + 1).trim()];
-});
+  return [line.slice(0, at), line.slice(at + 1)];
+}
+
+/** Reads lines of settings as name=value, without the spaces around either. @param {string} text */
+export const pairs = (text) => text.split(/\r?\n/).filter((line) => line.trim()).map((line) => pair(line).map((part) => part.trim()));
 
 /** Runs a change, one at a time, and keeps its failure for display. */
 export function useAction() {
@@ -80,7 +84,10 @@ export function useAction() {
   return { run, busy, failure: error && notice(sentence(error), 'bad') };
 }
 
-/** @param {{title: string, close: () => void, style?: string, children?: Content}} props */
+/**
+ * Once something is typed in it, only its own buttons close it without a question.
+ * @param {{title: string, close: () => void, style?: string, children?: Content}} props
+ */
 export function Modal({ title, close, style, children }) {
   const ref = useRef(/** @type {HTMLDialogElement | null} */ (null));
   useLayoutEffect(() => {
@@ -89,7 +96,25 @@ export function Modal({ title, close, style, children }) {
     dialog?.querySelector('input')?.focus();
     return () => dialog?.close(); // returns the focus to the opener
   }, []);
-  return html`<dialog ref=${ref} class=${style} aria-label=${title} onCancel=${close}>
+  const [typed, setTyped] = useState(false);
+  useLayoutEffect(() => {
+    if (!typed) return undefined;
+    const controller = new AbortController();
+    askBeforeUnload(() => true, controller.signal);
+    askBeforeBack(controller.signal);
+    return () => controller.abort();
+  }, [typed]);
+  /** A dialog can be inside another. @param {Event} event @param {string} selector */
+  const isOwn = ({ target }, selector = '*') => target instanceof Element && target.matches(selector) && target.closest('dialog') === ref.current;
+  /** @param {Event} event */
+  const onInput = (event) => isOwn(event, 'textarea, input:not([type=checkbox], [name=typed])') && setTyped(true);
+  /** The browser lets a page refuse only the first of two cancel events, so this takes the key itself. @param {KeyboardEvent} event */
+  function onKeyDown(event) {
+    if (!typed || event.key !== 'Escape' || event.isComposing || !isOwn(event)) return;
+    event.preventDefault();
+    if (mayDiscard()) close();
+  }
+  return html`<dialog ref=${ref} class=${style} aria-label=${title} closedby=${typed ? 'none' : 'closerequest'} onCancel=${close} onInput=${onInput} onKeyDown=${onKeyDown}>
     <header><h2>${title}</h2><button type="button" class="quiet" aria-label="Close" onClick=${close}>×</button></header>
     ${children}
   </dialog>`;

@@ -1,7 +1,7 @@
 // What the produce form begins with: nothing, or a record that is to be edited and sent.
 import { request } from '../lib/api.js';
 import { asText, decode, encode, hex, indented } from '../lib/bytes.js';
-import { pairs } from '../lib/forms.js';
+import { pair } from '../lib/forms.js';
 import { partitionPath } from '../lib/router.js';
 import { schemaRoute } from './schema.js';
 
@@ -56,6 +56,9 @@ export function headersOf(text, { headers }) {
   const left = [...headers];
   return text.split(/\r?\n/).flatMap((line) => {
     const at = left.findIndex((header) => headerLine(header) === line);
-    return at >= 0 ? left.splice(at, 1) : pairs(line).map(([key, value]) => ({ key, value: encode(value) }));
+    if (at >= 0) return left.splice(at, 1);
+    if (!line.trim()) return [];
+    const [key, value] = pair(line);
+    return { key, value: encode(value) };
   });
 }

@@ -1,13 +1,13 @@
 import { h } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { asApiError, request, useApi } from '../lib/api.js';
+import { asApiError, query, useApi } from '../lib/api.js';
 import { encode, indented } from '../lib/bytes.js';
 import { sentence } from '../lib/format.js';
 import { checkbox, field, select, useAction, useSettled, withValue, withValues } from '../lib/forms.js';
-import { param, partitionPath, recordPath, topicPath, withParams } from '../lib/router.js';
+import { param, recordPath, topicPath, withParams } from '../lib/router.js';
 import { button, card, html, link, loaded, muted, notice } from '../lib/widgets.js';
 import { draftOf, emptyDraft, headerLine, headersOf } from './draft.js';
-import { compactionWarning } from './record.js';
+import { compactionWarning, writeRecord } from './record.js';
 import { schemaFormats } from './schema.js';
 
 /** @import { Resource } from '../lib/api.js' */
@@ -20,7 +20,7 @@ const formats = [['text', 'Text'], ['hex', 'Hex'], ['schema', 'JSON by a schema'
 /** @param {string} topic @param {Part} part @returns {Promise<string>} base64 */
 async function bytesOf(topic, { text, format, subject, message }) {
   if (format !== 'schema') return encode(text, format);
-  return /** @type {{bytes: string}} */ (await request('POST', `${topicPath(topic)}/encode`, { subject: subject.trim(), message, json: text })).bytes;
+  return /** @type {{bytes: string}} */ (await query(`${topicPath(topic)}/encode`, { subject: subject.trim(), message, json: text })).bytes;
 }
 
 /** @param {Api.Topic} topic @param {string} key @param {string} format @returns {import('../lib/api.js').Resource<Placement>} */
@@ -61,7 +61,7 @@ async function partitionsFor({ name, partitionList }, key, tombstone) {
     return [online[Math.floor(Math.random() * online.length)]?.partition ?? 0];
   }
   /** @type {Placement} */
-  const { partitions, note } = await request('POST', `${topicPath(name)}/partitioner`, { key, tombstone });
+  const { partitions, note } = await query(`${topicPath(name)}/partitioner`, { key, tombstone });
   if (partitions.length === 0) throw new Error(note);
   return partitions;
 }
@@ -121,7 +121,7 @@ function ProduceForm({ topic, draft }) {
     };
     const chosen = partition || ownPartition;
     for (const n of chosen === undefined ? await partitionsFor(topic, record.key, tombstone) : [chosen]) {
-      setWritten(await request('POST', `${partitionPath(topic.name, n)}/records`, record));
+      setWritten(await writeRecord(topic.name, n, record));
     }
   }));
   /** @param {string} title @param {Part} part @param {(to: Partial<Part>) => void} change @param {Record<string, unknown>} attributes */

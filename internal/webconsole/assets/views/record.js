@@ -1,6 +1,6 @@
 import { h } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
-import { request, useApi } from '../lib/api.js';
+import { requestChange, useApi } from '../lib/api.js';
 import { asText, decode, hex, hexDump, indented, jsonTokens } from '../lib/bytes.js';
 import { download } from '../lib/export.js';
 import { count, sentence, size, time } from '../lib/format.js';
@@ -88,12 +88,19 @@ export function compactionWarning({ cleanupPolicy }, tombstone) {
   return cleanupPolicy.includes('compact') && notice(`This topic is compacted, so this ${effect}. The cleaner then removes that value for good.`, 'warn');
 }
 
-/** @param {Api.Topic} topic @param {string} path of the partition @param {Omit<Api.LogRecord, 'batch'>} record */
-const sendAgain = (topic, path, { key, value, headers, partition, transaction }) => ask('Send again', {
+/**
+ * @param {string} topic @param {number | string} partition @param {Pick<Api.LogRecord, 'key' | 'value' | 'headers'>} record
+ * @returns {Promise<{partition: number, offset: number}>}
+ */
+export const writeRecord = (topic, partition, record) =>
+  requestChange('The record may have been written', 'POST', `${partitionPath(topic, partition)}/records`, record);
+
+/** @param {Api.Topic} topic @param {Omit<Api.LogRecord, 'batch'>} record */
+const sendAgain = (topic, { key, value, headers, partition, transaction }) => ask('Send again', {
   title: 'Send this record again', confirm: 'Send', body: html`<p>Appends the same key, value and headers to ${topic.name}-${partition}, with the present time. Every consumer gets it.</p>
     ${key !== null && compactionWarning(topic, value === null)}
     ${transaction && notice(`Its transaction ${transaction === 'open' ? 'is not committed' : 'was aborted'}, so consumers of committed records have not seen it. They will see the copy.`, 'warn')}`,
-  submit: async () => setParams({ record: `${partition}:${/** @type {{offset: number}} */ (await request('POST', `${path}/records`, { key, value, headers })).offset}` }),
+  submit: async () => setParams({ record: `${partition}:${(await writeRecord(topic.name, partition, { key, value, headers })).offset}` }),
 });
 
 /** @param {Api.Batch} batch */
@@ -120,7 +127,7 @@ export function RecordDetail({ topic: about, position }) {
     const origin = originOf(r.headers);
     if (origin) return deadLetterActions(origin, { topic, partition, offset });
     const editor = withParams(`${topicPath(topic)}/produce`, { copyOf: position });
-    return !r.marker && writable && [sendAgain(about, path, r), html`<a class="button" href=${editor}>Edit and send</a>`];
+    return !r.marker && writable && [sendAgain(about, r), html`<a class="button" href=${editor}>Edit and send</a>`];
   }
   return h(Modal, { title: `${topic}-${partition} at offset ${offset}`, style: 'drawer', close: () => setParams({ record: '' }) }, loaded(resource, ({ batch, ...r }) => html`<div class="stack">
     <p class="muted">${time(r.timestamp)} ${r.marker && badge(`${r.marker} marker`, 'info')}${transactionBadge({ batch, ...r })}</p>
