@@ -69,7 +69,8 @@ func (a *Server) applicationReport(r *http.Request) ApplicationReport {
 		return f.Access != findings.Access{} && f.Access.Type() != acl.Cluster && hidden(r, f.Access.Type(), f.Access.Name)
 	})
 	session, group := acl.FromContext(r.Context()), r.FormValue("group")
-	if !seesEverything(session) && !session.Has(acl.Describe, acl.Cluster, acl.ClusterName) {
+	seesClients := seesEverything(session) || session.Has(acl.Describe, acl.Cluster, acl.ClusterName)
+	if !seesClients {
 		facts.Refusals = nil // they name other users, and ACLs
 	}
 	if !seesEverything(session) && !session.Has(acl.DescribeConfigs, acl.Cluster, acl.ClusterName) {
@@ -79,7 +80,7 @@ func (a *Server) applicationReport(r *http.Request) ApplicationReport {
 	}
 	found := slices.DeleteFunc(facts.findings(), func(f Finding) bool {
 		isHidden := (f.Group != "" && hidden(r, acl.Group, f.Group)) || (f.Topic != "" && hidden(r, acl.Topic, f.Topic))
-		return isHidden || (group != "" && f.Group != group)
+		return isHidden || (group != "" && f.Group != group) || (f.Group == "" && !seesClients)
 	})
 	for i, f := range found {
 		if f.Kind == findings.Denied { // its cause can name the source of dead letters
