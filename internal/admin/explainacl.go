@@ -25,6 +25,8 @@ type ACLReport struct {
 	Resource     string `json:"resource"`
 	Allowed      bool   `json:"allowed"`
 	Reason       string `json:"reason"`
+	// OnlyOutsideGroups means that the principal may read the topic but no consumer group, so a consumer that subscribes is denied.
+	OnlyOutsideGroups bool `json:"onlyOutsideGroups,omitempty"`
 	// Groups are those whose ACLs were considered.
 	Groups []string `json:"groups,omitempty"`
 	// Warning says why ACLs for the principal would miss those whom they are meant for.
@@ -85,5 +87,6 @@ func (a *Server) ExplainACL(query url.Values) (ACLReport, error) {
 	return ACLReport{
 		Principal: s.Principal.String(), Host: host.String(), Operation: op.String(), ResourceType: resource.String(), Resource: name,
 		Allowed: d.Allowed, Reason: d.Reason(), Groups: groups.Names(), Warning: findings.ACLWarning(a.node.Image(), s.Principal.String()),
+		OnlyOutsideGroups: d.Allowed && op == acl.Read && resource == acl.Topic && !s.HasAny(acl.Read, acl.Group),
 	}, nil
 }

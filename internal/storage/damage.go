@@ -98,7 +98,7 @@ func (l *Log) checkIdentity(s *Segment, f vfs.File) error {
 
 // predatesRewrite reports whether a file of this size is a copy of s from before a compaction or an erasure.
 func (l *Log) predatesRewrite(s *Segment, size int64) bool {
-	rewrites := l.config.Load().Compact || wasFiltered(l)
+	rewrites := l.config.Load().Compact || WasFiltered(l)
 	return rewrites && s.listed.Load() && size > s.Size() && s.firstCRC.Load() != 0 && !s.Damaged()
 }
 

@@ -52,7 +52,7 @@ func ReadRecords(l *Log, offset Offset, o ReadOptions) (Records, error) {
 		}
 		if !spent {
 			r := Records{Data: d, Skipped: from > offset}
-			if o.NoEmptyBatch || r.Skipped || d.Remote() || wasFiltered(l) {
+			if o.NoEmptyBatch || r.Skipped || d.Remote() || WasFiltered(l) {
 				err = r.dropEmptyBatches()
 			}
 			if err != nil {
@@ -114,11 +114,11 @@ func (s *Segment) OldestTimestamp() (ms int64, err error) {
 	return ms, err
 }
 
-// wasFiltered reports whether records were filtered from a log, or from one that it has copied. Other logs have an empty batch only
+// WasFiltered reports whether records were filtered from a log, or from one that it has copied. Other logs have an empty batch only
 // now and then, as in Kafka, so their reads are not searched beyond the first batch.
-func wasFiltered(l *Log) bool { return l.config.Load().Filter != nil || l.filter.marked() }
+func WasFiltered(l *Log) bool { return l.config.Load().Filter != nil || l.filter.marked() }
 
-// markEmptyBatches makes wasFiltered true for good, before a follower or a restore writes an empty batch. The filter may have
+// markEmptyBatches makes WasFiltered true for good, before a follower or a restore writes an empty batch. The filter may have
 // been forgotten, or be of another cluster. mu is held.
 func (f *filterState) markEmptyBatches() error {
 	f.mu.Lock()

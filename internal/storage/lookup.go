@@ -95,7 +95,7 @@ func (l *Log) OffsetOfMaxTimestamp() (TimestampOffset, error) {
 		if e.Magic() == 0 {
 			return NoOffset, nil
 		}
-		if isEmptyBatch(e) && wasFiltered(l) { // after a compaction, Kafka finds nothing
+		if isEmptyBatch(e) && WasFiltered(l) { // after a compaction, Kafka finds nothing
 			return l.newestRemainingRecord(segs)
 		}
 		return l.firstRecord(e, newest, b.Pos, 0, e.MaxTimestamp())

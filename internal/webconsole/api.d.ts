@@ -50,6 +50,8 @@ declare namespace Api {
     brokers: number[]; idleMs: number;
     requestRate: number; batchRate: number; meanBatchBytes: number; throttleMs: number; producedBytes: number; consumedBytes: number;
     topics: (Rates & { name: string; writes?: boolean; reads?: boolean })[]; moreTopics?: boolean;
+    /** The quotas that apply to it, by key. Absent without any, or without DescribeConfigs. */
+    limits?: Record<string, number>;
     groups: string[]; lastError?: { api: string; text: string; ageMs: number };
   }
   /** total and the rates cover all clients that match. With a topic, the rates are those of that topic. */
@@ -59,14 +61,14 @@ declare namespace Api {
   interface ACL { principal: string; permission: string; operation: string; type: string; name: string; pattern: string; host: string }
   interface Decision {
     principal: string; host: string; operation: string; resourceType: string; resource: string; allowed: boolean; reason: string;
-    groups?: string[]; warning?: string;
+    groups?: string[]; warning?: string; onlyOutsideGroups?: boolean;
   }
   /** The keys of entity are user, client-id and ip. null is the default of that type. */
   interface Quota { entity: Record<string, string | null>; values: Record<string, number> }
   interface QuotaPreview { says: string; limitsEverybody: boolean }
 
-  /** bytes is -1, and the configs are absent, if the user may not see them. */
-  interface TopicSummary extends Replication { name: string; partitions: number; replicationFactor: number; offsets: number; transactional?: boolean; bytes: number; cleanupPolicy?: string; retentionMs?: number; mirror?: Mirror }
+  /** bytes is -1, and the configs are absent, if the user may not see them. sparse means that there may be fewer records than offsets. */
+  interface TopicSummary extends Replication { name: string; partitions: number; replicationFactor: number; offsets: number; transactional?: boolean; sparse?: boolean; bytes: number; cleanupPolicy?: string; retentionMs?: number; mirror?: Mirror }
   /** Only a read-only topic has it. cluster is the id of a copy's source, or of the cluster that the topic has moved to. */
   interface Mirror { state: 'mirroring' | 'promoting' | 'opening' | 'moved'; cluster: string; finding?: string; fix?: string; stopped?: boolean }
   interface Topics extends Gaps { total: number; topics: TopicSummary[] }
@@ -98,7 +100,7 @@ declare namespace Api {
   interface Template { json: string; messages: string[]; schemaId: number; version: number; format: string }
   interface Batch { baseOffset: number; lastOffset: number; bytes: number; compression: string; leaderEpoch: number; producerId: number; transactional: boolean }
 
-  interface Partition extends Allowed { leader: number; logStartOffset: number; lastStableOffset: number; highWatermark: number; logEndOffset: number; segments: Segment[]; replication?: Replicas }
+  interface Partition extends Allowed { leader: number; compacted: boolean; logStartOffset: number; lastStableOffset: number; highWatermark: number; logEndOffset: number; segments: Segment[]; replication?: Replicas }
   interface Segment { baseOffset: number; endOffset: number; bytes: number; largestTimestamp: number; active: boolean }
   interface Replicas { leaderEpoch: number; minIsr: number; replicas: { broker: number; inSync: boolean; state?: string; logEndOffset: number; lag: number }[]; history: { at: number; broker: number; kind: string; cause?: string }[] }
   interface Elections { elections: { partition: number; best: number; explanation: string[] }[]; total: number; unknown?: string }

@@ -55,6 +55,9 @@ func TestDecodedRecords(t *testing.T) {
 		"value=" + url.QueryEscape(`  "total": 30,`):   "0",
 		"value=" + url.QueryEscape(`"total": 3`):       "",
 		"key=-2&value=open":                            "1",
+		"keyIs=-2&value=open":                          "1",
+		"keyIs=2":                                      "",
+		"keyIs=4294967294&keyFormat=uint&value=open":   "1",
 		"key=-2&keyFormat=uint":                        "",
 	} {
 		if got := c.found(query); got != want {

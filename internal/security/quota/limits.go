@@ -93,6 +93,20 @@ func (l *limits) find(kind Kind, c Client) (limit float64, shared Client, ok boo
 	return 0, c, false
 }
 
+// LimitsIn returns a function that lists the quotas of an image that apply to a user with a client id.
+func LimitsIn(img *metadata.Image) func(Client) map[Kind]float64 {
+	l := newLimits(img)
+	return func(c Client) map[Kind]float64 {
+		found := map[Kind]float64{}
+		for _, kind := range []Kind{Produce, Fetch, RequestTime, Mutations} {
+			if limit, _, ok := l.find(kind, c); ok {
+				found[kind] = limit
+			}
+		}
+		return found
+	}
+}
+
 // findAddress returns the connection rate of an address. host is a name of that address, or the address again. keeps I2
 func (l *limits) findAddress(ip, host string) (float64, bool) {
 	for _, p := range []part{named(ip), named(host), byDefault} {

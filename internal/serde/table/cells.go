@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/csvfile"
+	"github.com/quire-log/quire/internal/base/lazy"
 	"github.com/quire-log/quire/internal/serde"
 	"github.com/quire-log/quire/internal/serde/jsontape"
 	"github.com/quire-log/quire/internal/serde/orderedjson"
@@ -123,12 +124,16 @@ func (f *Formatter) part(s *Source, part string) string {
 	return ""
 }
 
+var jsonNumber = lazy.Regexp(`^-?\d+(\.\d+)?([eE][-+]?\d+)?$`)
+
 func (f *Formatter) dataCell(d Data) string {
 	switch {
 	case d.Bytes == nil:
 		return ""
 	case d.JSON != nil && string(d.JSON) != string(d.Bytes) && f.tape.Parse(d.JSON) == nil:
 		return f.jsonCell(jsontape.Root)
+	case jsonNumber().Match(d.Bytes):
+		return string(d.Bytes)
 	}
 	return textCell(readable(d.Bytes))
 }

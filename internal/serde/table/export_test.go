@@ -42,6 +42,9 @@ func TestExport(t *testing.T) {
 	if got, err := export("value", "", "", "@text", `{"a":1}`); got != "kafka.value,a\n,\n'@text,\n,1\n" || err != nil {
 		t.Errorf("values that are no objects: %q, %v", got, err)
 	}
+	if got, err := export("value", "", "-5", "-1.5e-3", "-1e"); got != "kafka.value\n-5\n-1.5e-3\n'-1e\n" || err != nil {
+		t.Errorf("values that are numbers: %q, %v", got, err)
+	}
 	if got, err := export("value", "", `{"a":1}`, `{"a":null}`); got != "a,kafka.value\n1,\n,{}\n" || err != nil {
 		t.Errorf("an object without values: %q, %v", got, err)
 	}

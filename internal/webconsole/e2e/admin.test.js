@@ -192,7 +192,7 @@ test('users, ACLs and quotas are managed, and a consumer is offered only what it
 
   await follow('ACLs');
   await press('Add ACLs');
-  for (const [label, text] of [['User', 'billing'], ['Topic', 'orders'], ['Group (optional)', 'billing']]) await fill(label, text);
+  for (const [label, text] of [['User', 'billing'], ['Topic', 'orders'], ['Group', 'billing']]) await fill(label, text);
   await confirm('Add');
   await press('Add ACLs');
   await choose('Rule', 'Deny operations');

@@ -15,7 +15,7 @@ export const desktop = { width: 1360, height: 860 };
 export const phone = { width: 375, height: 740 };
 const running = new Set();
 const complaints = [];
-let browser;
+let browser, context;
 
 /** Any other guard that fires fails the test. A new topic or leader explains the first, and a busy machine the others. */
 const expectedGuards = new Set([
@@ -56,13 +56,20 @@ before(async () => {
     executablePath: process.env.CHROMIUM ?? execFileSync('which', ['chromium'], { encoding: 'utf8' }).trim(),
     args: ['--disable-gpu', '--disable-quic', '--disable-background-networking', '--disable-component-update', '--disable-sync'],
   });
-  page = await browser.newPage({ viewport: desktop, reducedMotion: 'reduce', timezoneId: 'Asia/Kolkata' });
-  page.setDefaultTimeout(Number(process.env.TIMEOUT_MS ?? 90_000));
-  await page.addInitScript(holdResponsesDuringAudits);
-  page.on('pageerror', (error) => complaints.push(error.stack));
-  page.on('console', (m) => m.type() === 'error' && !m.text().startsWith('Failed to load resource') && complaints.push(m.text()));
-  page.on('request', (r) => r.url().includes('http://127.0.0.1:') || complaints.push(`request to ${r.url()}`));
+  context = await browser.newContext({ viewport: desktop, reducedMotion: 'reduce', timezoneId: 'Asia/Kolkata' });
+  context.setDefaultTimeout(Number(process.env.TIMEOUT_MS ?? 90_000));
+  page = await newPage();
 });
+
+/** Opens a tab whose errors fail the test. */
+export async function newPage() {
+  const tab = await context.newPage();
+  await tab.addInitScript(holdResponsesDuringAudits);
+  tab.on('pageerror', (error) => complaints.push(error.stack));
+  tab.on('console', (m) => m.type() === 'error' && !m.text().startsWith('Failed to load resource') && complaints.push(m.text()));
+  tab.on('request', (r) => r.url().includes('http://127.0.0.1:') || complaints.push(`request to ${r.url()}`));
+  return tab;
+}
 
 afterEach(() => assert.deepEqual(complaints.splice(0), []));
 
@@ -117,7 +124,7 @@ export const follow = (name) => page.getByRole('link', { name, exact: true }).la
 export const fill = (label, text) => page.getByLabel(label, { exact: true }).fill(text);
 export const choose = (name, label) => page.getByRole('combobox', { name }).selectOption({ label });
 export const dialog = () => page.getByRole('dialog');
-export const rows = (name) => page.getByRole('table', { name }).locator('tbody tr');
+export const rows = (name, within = page) => within.getByRole('table', { name }).locator('tbody tr');
 
 /** Confirms the open dialog, and waits until the node has accepted it. */
 export async function confirm(name) {

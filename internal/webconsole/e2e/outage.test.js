@@ -5,14 +5,14 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { apiOf, audit, binary, expectGuardsOf, follow, page, rows, see, start } from './harness.js';
+import { apiOf, audit, base64, binary, expectGuardsOf, follow, newPage, page, press, rows, see, start } from './harness.js';
 import { reserveAddress } from './ports.js';
 
 expectGuardsOf('kill');
 
 const directory = mkdtempSync(join(tmpdir(), 'quire-outage-'));
 const nodes = new Map();
-let voters;
+let voters, firstConsole;
 
 /** Nodes 1 to 3 are voters. */
 async function serve(id) {
@@ -22,7 +22,7 @@ async function serve(id) {
     `node.id=${id}`, `log.dirs=${join(directory, String(id))}`, `process.roles=${controller ? 'broker,controller' : 'broker'}`,
     `listeners=PLAINTEXT://127.0.0.1:0${controller ? `,CONTROLLER://${controller}` : ''}`, 'controller.listener.names=CONTROLLER',
     `controller.quorum.voters=${voters.map((address, i) => `${i + 1}@${address}`)}`, 'min.insync.replicas=2',
-    'admin.listener=', 'console.listener=127.0.0.1:0', 'replica.fetch.max.bytes=20000',
+    'admin.listener=', `console.listener=${id === 1 ? firstConsole : '127.0.0.1:0'}`, 'replica.fetch.max.bytes=20000',
     'disk.reserve.bytes=0', 'disk.watermark.bytes=0', // another program that fills the disk must not raise a warning
   ].join('\n'));
   execFileSync(binary, ['kafka-storage', 'format', '--ignore-formatted', '-t', 'AAAAAAAAAAAAAAAAAAAAAg', '-c', file]);
@@ -37,6 +37,7 @@ const assertNoDialError = async () => assert.doesNotMatch(await page.getByRole('
 
 before(async () => {
   voters = await Promise.all([1, 2, 3].map(reserveAddress));
+  firstConsole = await reserveAddress();
   await Promise.all([1, 2, 3].map(serve));
   await api('POST', '/topics', { name: 'orders', partitions: 12, replicationFactor: 3 });
   const input = Array.from({ length: 6000 }, (_, i) => `${i}:${'x'.repeat(1000)}\n`).join('');
@@ -52,6 +53,42 @@ test('a healthy cluster has a green headline', async () => {
   await open('/');
   await see('The cluster is healthy.', headline('ok'));
   await see('The cluster survives 1 failure.', headline('ok'));
+});
+
+test('open pages recover from the restart of their node, without a reload', async () => {
+  const [url, address] = [nodes.get(1).url, nodes.get(1).address];
+  execFileSync(binary, ['consume', 'orders', '--group', 'billing', '--from', 'earliest', '--count', '1', '--bootstrap-server', address], { stdio: 'pipe' });
+  const { partition } = (await api('GET', '/topics/orders')).partitionList.find((p) => p.leader === 1);
+  const views = [
+    ['/', 'The cluster is healthy.'], ['/topics', 'in sync'], ['/topics/orders?from=end', 'Live'], ['/topics/orders/produce', 'Produce a record'],
+    [`/topics/orders/partitions/${partition}`, 'Segment files'], ['/groups/billing', 'orders-0'], ['/brokers/1/configs', 'server.properties'],
+    ['/topics/orders', 'Newest 50'],
+  ];
+  const tabs = await Promise.all(views.map(async ([path, text]) => {
+    const tab = await newPage();
+    await tab.goto(url + path);
+    await see(text, tab);
+    return tab;
+  }));
+  const [tail, form, list] = [tabs[2], tabs[3], tabs.at(-1)];
+  await form.getByLabel('Value', { exact: true }).fill('typed before the restart');
+
+  await nodes.get(1).stop();
+  await Promise.all(tabs.map((tab) => see('This node does not answer', tab)));
+  await rows('Records', list).getByRole('link').first().click(); // a view that loads only once
+  await see('Not loaded, because', list);
+  await serve(1);
+
+  await api('POST', `/topics/orders/partitions/${partition}/records`, { value: base64('after the restart') });
+  await see('after the restart', tail);
+  await see('Batch size', list);
+  for (const [i, [, text]] of views.entries()) {
+    await see(text, tabs[i]);
+    await tabs[i].waitForFunction(() => !document.querySelector('main.stale, [role=alert]'));
+  }
+  await press('Produce', form);
+  await see('typed before the restart', tail);
+  await Promise.all(tabs.map((tab) => tab.close()));
 });
 
 test('a rebalance whose target has died is paused', async () => {

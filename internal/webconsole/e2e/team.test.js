@@ -1,5 +1,6 @@
 // Three nodes behind a round-robin proxy, with rights by group and short tokens.
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer, request } from 'node:http';
@@ -7,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { setTimeout } from 'node:timers/promises';
-import { audit, dialog, fill, page, press, run, see, start } from './harness.js';
+import { audit, binary, dialog, fill, page, press, run, see, start } from './harness.js';
 import { reserveAddress } from './ports.js';
 import { client, TestProvider } from './provider.js';
 
@@ -112,6 +113,61 @@ test('a denial for one group wins at every node and at the controller', { timeou
   await until(t, async () => await statuses('GET', '/topics/orders') === '200,200,200');
   assert.equal(await reading(), '403,403,403');
   assert.equal(await statuses('POST', '/topics', { name: 'denied' }), '403,403,403');
+});
+
+/** Opens a page without a reload, and waits until it has loaded all its parts. */
+async function visit(path) {
+  await page.evaluate((to) => {
+    history.pushState(null, '', to);
+    dispatchEvent(new PopStateEvent('popstate'));
+    return new Promise(requestAnimationFrame);
+  }, path);
+  await page.waitForFunction(() => !document.querySelector('[aria-busy=true]'));
+}
+
+/** Follows every link that the pages offer, and returns the paths. No page may show an error or ask for what is denied. */
+async function walk() {
+  const denied = [];
+  const note = (response) => response.status() === 403 && denied.push(response.url());
+  page.on('response', note);
+  const paths = new Set(['/topics']);
+  for (const path of paths) {
+    await visit(path);
+    assert.deepEqual(await page.getByRole('alert').allInnerTexts(), [], path);
+    assert.doesNotMatch(await page.getByRole('main').innerText(), /\black|undefined|NaN/, path);
+    for (const href of await page.locator('a[href^="/"]').evaluateAll((all) => all.map((a) => a.getAttribute('href')))) paths.add(href);
+  }
+  page.off('response', note);
+  assert.deepEqual(denied, []);
+  return paths;
+}
+
+test('users with few rights are led only to pages that work for them', { timeout }, async (t) => {
+  await quire('topic', 'create', 'invoices', '--partitions', '1', '--config', 'cleanup.policy=compact');
+  execFileSync(binary, ['produce', 'invoices', '-K', ':', '--bootstrap-server', nodes[0].address], { input: 'a:1\na:2\n', stdio: 'pipe' });
+  await quire('consume', 'invoices', '--group', 'billing', '--from', 'earliest', '--count', '1');
+  await quire('acl', 'add', 'Group:readers', '--consumer', '--topic', 'invoices', '--group', 'billing');
+  await quire('acl', 'add', 'Group:writers', '--operation', 'Write', '--topic', 'invoices');
+  await quire('acl', 'add', 'Group:watchers', '--operation', 'Describe', '--topic', 'invoices', '--group', 'billing', '--cluster');
+  for (const [group, offered] of [['readers', '/groups/billing'], ['writers', '/topics/invoices/produce'], ['watchers', '/security/acls']]) {
+    await signIn(group, ['staff', group]);
+    await see(`sso/${group}@example.com`);
+    await until(t, async () => await statuses('GET', '/topics/invoices') === '200,200,200');
+    const paths = await walk();
+    assert.ok(paths.has(offered), [...paths].join(' '));
+  }
+});
+
+test('a link to a page that is not permitted says so', async () => {
+  await signIn('guest', ['staff']);
+  await see('There is no topic that you may describe');
+  for (const path of [
+    '/topics/orders', '/topics/orders/partitions/0', '/topics/orders/schema?record=0:0', '/groups/billing', '/clients', '/brokers', '/brokers/1',
+    '/security', '/security/quotas',
+  ]) {
+    await visit(path);
+    assert.match(await page.getByRole('main').innerText(), /lacks? the .*permission/, path);
+  }
 });
 
 test('only the allowed groups may sign in', async () => {

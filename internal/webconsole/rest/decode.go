@@ -55,11 +55,14 @@ func (d *decoding) decode(e record.Entry, r *record.Record, isKey bool) serde.De
 	if isControl(e) {
 		return serde.Decoded{}
 	}
-	format := d.value
+	return d.registry.Decode(d.ctx, fieldOf(d.topic, r, isKey), d.format(isKey))
+}
+
+func (d *decoding) format(isKey bool) serde.Format {
 	if isKey {
-		format = d.key
+		return d.key
 	}
-	return d.registry.Decode(d.ctx, fieldOf(d.topic, r, isKey), format)
+	return d.value
 }
 
 func fieldOf(topic string, r *record.Record, isKey bool) serde.Field {

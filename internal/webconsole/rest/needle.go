@@ -40,6 +40,13 @@ func newNeedle(text string, ignoreCase bool) needle {
 
 func (n needle) empty() bool { return len(n.text) == 0 }
 
+func (n needle) is(data []byte) bool {
+	if n.ignoreCase {
+		data = bytes.ToLower(data)
+	}
+	return bytes.Equal(data, n.text)
+}
+
 func (n needle) in(data []byte) bool {
 	if n.ignoreCase {
 		data = bytes.ToLower(data)

@@ -41,6 +41,7 @@ type partitionDetail struct {
 	LastStable    storage.Offset      `json:"lastStableOffset"`
 	HighWatermark storage.Offset      `json:"highWatermark"`
 	LogEnd        storage.Offset      `json:"logEndOffset"`
+	Compacted     bool                `json:"compacted"` // false without DescribeConfigs
 	Segments      []segment           `json:"segments"`
 	Replication   *admin.LeaderReport `json:"replication,omitempty"`
 	Allowed       []string            `json:"allowed"` // on the topic
@@ -60,6 +61,7 @@ func describePartition(c *call) (any, error) {
 		v.Segments = append(v.Segments, segment{s.BaseOffset, max(b.End, s.BaseOffset), s.Bytes, s.LargestTimestamp, s.Active})
 	}
 	if c.session.Has(acl.DescribeConfigs, acl.Topic, tp.Topic) {
+		v.Compacted = l.Config().Compact
 		v.Replication = new(c.node.Admin.LeaderReport(c.img, c.img.Topic(tp.Topic), tp))
 	}
 	return v, nil

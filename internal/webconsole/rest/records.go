@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -189,12 +190,27 @@ func (c *call) withRecord(use func(t *metadata.Topic, partition int32, e record.
 		return nil, badRequest("%.40q is not an offset", c.path("offset"))
 	}
 	var result any
-	failure := notFound("%s-%d has no record at offset %d; compaction may have removed it", t.Name, n, offset)
+	failure := notFound("%s-%d has no record at offset %d%s", t.Name, n, offset, c.whyAbsent(t, n, record.Offset(offset)))
 	_, _, err = c.fetch(t, n, record.Offset(offset), record.Offset(offset+1), func(e record.Entry, r *record.Record) bool {
 		result, failure = use(t, n, e, r)
 		return false
 	})
 	return result, cmp.Or(err, failure)
+}
+
+// whyAbsent returns the end of the sentence that a partition has no record at an offset.
+func (c *call) whyAbsent(t *metadata.Topic, partition int32, offset record.Offset) string {
+	l, leads := c.ledLog(t, partition)
+	if !leads {
+		return ""
+	}
+	if offset >= l.bounds.HighWatermark {
+		return " yet"
+	}
+	if names := c.removers(l); names != nil {
+		return "; " + strings.Join(names, " or ") + " may have removed it"
+	}
+	return ""
 }
 
 func readRecord(c *call) (any, error) {

@@ -37,6 +37,7 @@ type search struct {
 	cursor             cursor
 	limit              int
 	key, value, header needle
+	wholeKey           needle
 	text               *textSearch // nil if it is not set
 	deadline           time.Time
 	decoding           *decoding
@@ -83,6 +84,8 @@ type run struct {
 	Survey    serde.FieldSurvey `json:",omitzero"`
 	// SearchedText confirms the parameter text. Only 0.6.0 reads it.
 	SearchedText bool `json:",omitzero"`
+	// MatchedKey confirms the parameter keyIs, which 0.8.0 ignores.
+	MatchedKey bool `json:",omitzero"`
 
 	log ledLog
 	// The last transactional batch, the state of its transaction, and the first failure to find one out.
@@ -122,6 +125,7 @@ func searchRecords(c *call) (any, error) {
 		return nil, badRequest("%v", err)
 	}
 	s.key, s.value = newNeedle(c.query.Get("key"), ignoreCase), newNeedle(c.query.Get("value"), ignoreCase)
+	s.wholeKey = newNeedle(c.query.Get("keyIs"), ignoreCase)
 	s.header, s.text = newNeedle(c.query.Get("header"), ignoreCase), newTextSearch(c.query.Get("text"), ignoreCase)
 	if text := c.query.Get("survey"); text != "" && json.Unmarshal([]byte(text), &s.survey) != nil {
 		return nil, badRequest("survey: expected that of the last response")
@@ -145,6 +149,9 @@ func (s *search) backward() bool { return s.from == "newest" }
 func (s *search) join(runs []*run, gaps Gaps) (any, error) {
 	for _, r := range runs { // during an upgrade, a broker may not know the window
 		r.Records = slices.DeleteFunc(r.Records, func(v recordView) bool { return !s.times.Contains(v.Timestamp) })
+		if !s.wholeKey.empty() && !r.MatchedKey {
+			r.Next, r.Records, r.Error = r.Begin, nil, "its leader cannot search for an exact key before it is upgraded"
+		}
 	}
 	v := searchResult{Gaps: gaps, Records: s.merge(runs)}
 	if s.withCells {
@@ -193,7 +200,7 @@ func (s *search) step() (runs []*run, _ error) {
 		if s.committed { // as for a consumer that reads committed records, the log ends at the first open transaction
 			l.bounds.HighWatermark = l.bounds.Stable
 		}
-		r := &run{Partition: n, Begin: -1, Next: -1, SearchedText: s.text != nil, log: l, batch: -1}
+		r := &run{Partition: n, Begin: -1, Next: -1, SearchedText: s.text != nil, MatchedKey: !s.wholeKey.empty(), log: l, batch: -1}
 		err := s.scan(l, r)
 		if r.stateErr != nil { // the next step reads these offsets again
 			err, r.Next, r.Records = r.stateErr, r.Begin, nil
@@ -305,7 +312,7 @@ func (s *search) collect(found []recordView, in *run, e record.Entry, r *record.
 		}
 		return found
 	}
-	if !key.contains(r.Key, s.key) {
+	if !key.equals(r.Key, s.wholeKey) || !key.contains(r.Key, s.key) {
 		return passOver(key.failure())
 	} else if !value.contains(r.Value, s.value) {
 		return passOver(value.failure())
@@ -357,6 +364,14 @@ func (f *lazyField) failure() error {
 // contains looks in the field's bytes and, if those are not text, in the JSON that is shown for them.
 func (f *lazyField) contains(data []byte, n needle) bool {
 	return n.empty() || n.in(data) || (!serde.IsText(data) && n.in(f.get().JSON))
+}
+
+// equals compares the field's bytes and, if those are not text or a format is chosen, what they decode to.
+func (f *lazyField) equals(data []byte, n needle) bool {
+	if n.empty() || n.is(data) {
+		return true
+	}
+	return (!serde.IsText(data) || f.decoding.format(f.isKey) != serde.Auto) && slices.ContainsFunc(f.get().Texts(), n.is)
 }
 
 // transaction is transactionOf, once for each batch.

@@ -53,6 +53,8 @@ type topicSize struct {
 	Bytes   int64  `json:"bytes"`   // -1: the same, or the caller may not describe log directories
 	// Transactional means that some offsets are known to be markers.
 	Transactional bool `json:"transactional,omitempty"`
+	// Sparse means that there may be fewer records than offsets, for that or any other reason.
+	Sparse bool `json:"sparse,omitempty"`
 }
 
 var unknownSize = topicSize{Offsets: -1, Bytes: -1}
@@ -60,9 +62,23 @@ var unknownSize = topicSize{Offsets: -1, Bytes: -1}
 // add sums the shares of brokers. The sum is unknown if any share is.
 func (s topicSize) add(share topicSize) topicSize {
 	if s.Offsets < 0 || share.Offsets < 0 {
-		return topicSize{s.Name, -1, -1, false}
+		return topicSize{Name: s.Name, Offsets: -1, Bytes: -1}
 	}
-	return topicSize{s.Name, s.Offsets + share.Offsets, s.Bytes + share.Bytes, s.Transactional || share.Transactional}
+	return topicSize{
+		s.Name, s.Offsets + share.Offsets, s.Bytes + share.Bytes,
+		s.Transactional || share.Transactional, s.Sparse || share.Sparse || share.Transactional,
+	}
+}
+
+// removers names what may have taken records from the middle of a log.
+func (c *call) removers(l ledLog) (names []string) {
+	if l.Config().Compact || c.node.Logs.CleanedTo(l.Partition()) > l.bounds.Start {
+		names = append(names, "compaction")
+	}
+	if storage.WasFiltered(l.Log) {
+		names = append(names, "an erasure")
+	}
+	return names
 }
 
 type topicSummary struct {
@@ -197,7 +213,7 @@ func (c *call) topicSizes(topics []*metadata.Topic) (all []topicSize) {
 			size := unknownSize
 			if l, ok := c.ledLog(t, int32(n)); ok {
 				size = topicSize{Offsets: int64(l.bounds.HighWatermark - l.bounds.Start), Transactional: l.HasMarkers()}
-				if withBytes {
+				if size.Sparse = c.removers(l) != nil; withBytes {
 					size.Bytes = l.Size()
 				}
 			}
@@ -223,6 +239,7 @@ type partitionRow struct {
 	// Silent are the replicas whose brokers do not answer, although the metadata may list them in the ISR.
 	Silent        []int32 `json:"silent,omitempty"`
 	Transactional bool    `json:"transactional,omitempty"`
+	Sparse        bool    `json:"sparse,omitempty"`
 }
 
 type topicDetail struct {
@@ -243,13 +260,13 @@ func describeTopic(c *call) (any, error) {
 	}
 	rows := make([]partitionRow, len(t.Partitions))
 	for n, p := range t.Partitions {
-		rows[n] = partitionRow{int32(n), p.Leader, p.Replicas, append([]int32{}, p.ISR...), -1, -1, -1, 0, nil, false}
+		rows[n] = partitionRow{int32(n), p.Leader, p.Replicas, append([]int32{}, p.ISR...), -1, -1, -1, 0, nil, false, false}
 	}
 	share := func() (led []partitionRow, _ error) {
 		withBytes := c.seesCluster()
 		for n, l := range c.led(t) {
 			row := rows[n]
-			row.Transactional = l.HasMarkers()
+			row.Transactional, row.Sparse = l.HasMarkers(), c.removers(l) != nil
 			if row.LogStart, row.HighWatermark = l.bounds.Start, l.bounds.HighWatermark; withBytes {
 				row.Bytes = l.Size()
 				if remote := remotelog.Of(l.Log).Status(); remote != nil {
@@ -273,7 +290,7 @@ func describeTopic(c *call) (any, error) {
 				size = size.add(unknownSize)
 			} else {
 				offsets := int64(row.HighWatermark - row.LogStart)
-				size = size.add(topicSize{Offsets: offsets, Bytes: row.Bytes, Transactional: row.Transactional})
+				size = size.add(topicSize{Offsets: offsets, Bytes: row.Bytes, Transactional: row.Transactional, Sparse: row.Sparse})
 			}
 		}
 		internal := admin.IsInternal(t.Name) || t.Name == metadata.MirrorTopic || c.img.HoldsSchemas(t.Name)

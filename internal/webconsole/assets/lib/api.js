@@ -1,7 +1,7 @@
 import { useEffect, useState } from 'preact/hooks';
 import { sentence } from './format.js';
 
-const pollMs = 2000;
+export const pollMs = 2000;
 const timeoutMs = 30_000;
 
 /** The message of a request that got no response. */

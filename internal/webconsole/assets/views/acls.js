@@ -30,15 +30,17 @@ function AddACLs({ close }) {
   const [type, setType] = useState('topic');
   const named = { consumer: ['topic', 'group'], producer: ['topic', 'transactional-id'] }[role];
   const operations = [...types[type][1], 'All'];
-  /** @param {string} kind @param {boolean} required */
-  const nameField = (kind, required) => field(`${types[kind][0]}${required ? '' : ' (optional)'}`, { key: kind, name: kind, required, placeholder: 'A name, or * for all' });
+  const [searched] = useState(/^(User|Group):./.test(param('search')) ? param('search') : ''); // as the link of a user sets it
+  /** @param {string} kind */
+  const nameField = (kind, required = !named || kind !== 'transactional-id') => field(`${types[kind][0]}${required ? '' : ' (optional)'}`, { key: kind, name: kind, required, placeholder: 'A name, or * for all' });
   return h(DialogForm, {
     close, confirm: 'Add', danger: role === 'deny',
     body: html`<div class="row">
-        ${field('User', { name: 'principal', required: true, placeholder: 'A name, Group:NAME, or * for everyone' })}
+        ${field('User', { name: 'principal', required: true, defaultValue: searched, placeholder: 'A name, Group:NAME, or * for everyone' })}
         ${select('Rule', role, roles, setRole)}
       </div>
-      <div class="row">${named ? named.map((kind, i) => nameField(kind, i === 0)) : [select('Resource', type, typeOptions, setType), type !== 'cluster' && nameField(type, true)]}</div>
+      <div class="row">${named ? named.map((kind) => nameField(kind)) : [select('Resource', type, typeOptions, setType), type !== 'cluster' && nameField(type)]}</div>
+      ${role === 'consumer' && html`<small>For a consumer that joins no group, choose Allow operations, and tick Read.</small>`}
       ${(named || type !== 'cluster') && tick('The names are prefixes', 'prefix')}
       ${!named && html`<fieldset key=${type}><legend>Operations</legend>${operations.map((operation) => tick(operation, operation))}</fieldset>`}
       ${field('From host', { name: 'host', placeholder: 'Any' })}
@@ -47,7 +49,7 @@ function AddACLs({ close }) {
     submit: (values) => request('POST', '/acls', {
       principal: values.principal.trim(), host: values.host.trim(), prefix: Boolean(values.prefix),
       consumer: role === 'consumer', producer: role === 'producer', deny: role === 'deny', operations: operations.filter((operation) => values[operation]),
-      resources: (named?.filter((kind) => values[kind].trim()) ?? [type]).map((kind) => ({ type: kind, name: values[kind]?.trim() })),
+      resources: (named?.filter((kind) => values[kind]) ?? [type]).map((kind) => ({ type: kind, name: values[kind]?.trim() })),
     }),
   });
 }
@@ -115,22 +117,38 @@ export function ACLs() {
   ])}</section>`;
 }
 
+/** @param {Api.Decision} d */
+const decisionText = (d) => html`${d.operation} on ${d.resourceType.toLowerCase()} ${code(d.resource)} for ${code(d.principal)} from ${d.host}. ${sentence(d.reason)}`;
+
+/** A consumer needs Read on its group too. @param {Api.Decision} d @param {Api.Decision} [ofGroup] */
+function verdict(d, ofGroup) {
+  if (!d.allowed) return notice([html`<b>Denied: </b>`, decisionText(d)], 'warn');
+  if (ofGroup && !ofGroup.allowed) return notice([html`<b>Denied: </b>`, decisionText(ofGroup), ' The topic itself may be read.'], 'warn');
+  if (!d.onlyOutsideGroups) return notice([html`<b>Allowed: </b>`, decisionText(d), ofGroup && [' ', decisionText(ofGroup)]], 'ok');
+  return notice([html`<b>Denied in a consumer group: </b>`, 'this user may read no group. Outside a group, it has ', decisionText(d)], 'warn');
+}
+
 export function Decision() {
   const type = Object.hasOwn(types, param('type')) ? param('type') : 'topic';
   const operations = types[type][1];
   const operation = operations.includes(param('operation')) ? param('operation') : operations[0];
-  const [principal, name, host] = [param('principal'), param('name'), param('host')];
-  /** @type {Resource<Api.Decision>} */
-  const decision = useApi(principal && (name || type === 'cluster') ? withParams('/acls/decision', { principal, operation, host, resource: `${type}:${name}` }) : null);
+  const consumes = type === 'topic' && operation === 'Read';
+  const [principal, name, host, group] = [param('principal'), param('name'), param('host'), consumes ? param('consumerGroup') : ''];
+  /** @param {string} resource */
+  const pathOf = (resource) => principal && (name || type === 'cluster') ? withParams('/acls/decision', { principal, operation, host, resource }) : null;
+  /** @type {Resource<Api.Decision>[]} */
+  const [decision, ofGroup] = [useApi(pathOf(`${type}:${name}`)), useApi(group ? pathOf(`group:${group}`) : null)];
   return card('Check a request', html`<form class="toolbar" onSubmit=${withValues(setParams)}>
       ${field('User', { name: 'principal', required: true, defaultValue: principal })}
       ${select('Resource', type, typeOptions, (next) => setParams({ type: next }))}
       ${type !== 'cluster' && field('Name', { name: 'name', required: true, defaultValue: name })}
       ${select('Operation', operation, operations.map((o) => [o, o]), (next) => setParams({ operation: next }))}
+      ${consumes && field('Consumer group', { name: 'consumerGroup', defaultValue: group })}
       ${field('From host', { name: 'host', defaultValue: host, placeholder: '127.0.0.1' })}
       <button class="primary">Explain</button>
     </form>
-    ${(decision.data || decision.error) && loaded(decision, (d) => notice(html`
-      <b>${d.allowed ? 'Allowed' : 'Denied'}:</b> ${d.operation} on ${d.resourceType.toLowerCase()} ${code(d.resource)} for ${code(d.principal)} from ${d.host}. ${sentence(d.reason)}`, d.allowed ? 'ok' : 'warn'))}`,
+    ${(decision.data || decision.error) && loaded(decision, (d) => [
+    group ? loaded(ofGroup, (g) => verdict(d, g)) : verdict(d), d.warning && notice(sentence(d.warning), 'warn'),
+  ])}`,
   muted('Names the ACL or the setting that decides'));
 }

@@ -1,12 +1,13 @@
 import { h } from 'preact';
+import { useState } from 'preact/hooks';
 import { may } from '../lib/access.js';
 import { useApi } from '../lib/api.js';
 import { count, duration, size, unknown } from '../lib/format.js';
-import { opens, searchField } from '../lib/forms.js';
+import { searchField } from '../lib/forms.js';
 import { groupPath, param, topicPath, withParams } from '../lib/router.js';
-import { badge, explained, heading, html, link, loaded, muted, notice, pager, pageSize, pageStart, stats, table } from '../lib/widgets.js';
+import { badge, button, explained, heading, html, link, loaded, muted, notice, pager, pageSize, pageStart, stats, table } from '../lib/widgets.js';
 import { troubleCard, useTroubles } from './overview.js';
-import { SetQuotas } from './quotas.js';
+import { ClientQuotas, limitsOf } from './quotas.js';
 
 /** @import { Column, Content } from '../lib/widgets.js' */
 
@@ -50,14 +51,8 @@ const throttled = ({ throttleMs }) => throttleMs > 0
   ? badge(explained(duration(throttleMs), 'The longest delay by a quota'), 'warn')
   : muted(unknown);
 
-/** A quota for the anonymous user would be one for everybody without a login. @param {Api.Client} c */
-function quotaButton({ user, clientId }) {
-  const names = { ...user !== 'ANONYMOUS' && { user }, ...clientId && { 'client-id': clientId } };
-  return opens('Set quota', 'Set a quota', (close) => h(SetQuotas, { names, close }), 'quiet');
-}
-
-/** @param {string} topic whose rates are shown instead of all @returns {Column<Api.Client>[]} */
-function columnsOf(topic) {
+/** @param {string} topic whose rates are shown instead of all @param {(c: Api.Client) => void} setQuota @returns {Column<Api.Client>[]} */
+function columnsOf(topic, setQuota) {
   /** @param {Api.Client} c @param {'produceRate' | 'consumeRate'} of */
   function rate(c, of) {
     const bytes = (topic ? c.topics.find((t) => t.name === topic) : c)?.[of];
@@ -69,10 +64,10 @@ function columnsOf(topic) {
     ['Consume', (c) => rate(c, 'consumeRate'), 'num', 'consume'],
     ['Requests', (c) => `${count(Number(c.requestRate.toFixed(c.requestRate < 10 ? 1 : 0)))}/s`, 'num', 'requests'],
     ['Mean batch', (c) => c.batchRate > 0 ? size(Math.round(c.meanBatchBytes)) : muted(unknown), 'num', 'batch'],
-    ['Throttled', throttled, 'num', 'throttle'],
+    ['Throttled', (c) => [throttled(c), limitsOf(c)], 'num', 'throttle'],
     ['Topics and groups', (c) => uses(c, topic), 'name'], ['Last error', lastError, 'error', 'error'],
   ];
-  return may('AlterConfigs') ? [...columns, ['Change', quotaButton, 'num']] : columns;
+  return may('AlterConfigs') ? [...columns, ['Change', (c) => button('Set quota', () => setQuota(c), 'quiet'), 'num']] : columns;
 }
 
 /** The clients of the cluster, or those that write or read a topic. @param {{topic: string}} props topic is empty for all */
@@ -83,6 +78,7 @@ export function ClientTable({ topic }) {
   /** @type {import('../lib/api.js').Resource<Api.Clients>} */
   const resource = useApi(path, { every: pollMs });
   const { data } = resource;
+  const [limited, setLimited] = useState(/** @type {Api.Client | null} */ (null)); // its dialog outlasts its row
   const none = param('search')
     ? 'No client matches.'
     : `No client has ${topic ? 'written or read this topic' : 'sent a request'} in the last ten minutes.`;
@@ -91,9 +87,10 @@ export function ClientTable({ topic }) {
       <div class="toolbar">${searchField('Search clients')}<span class="muted last">Rates of the last 30 to 60 seconds</span></div>
       ${loaded(resource, ({ clients, total, truncated }) => [
     truncated && notice('A broker has more clients than it can list, so some quiet ones are left out.'),
-    table('Clients', clients, columnsOf(topic), { none, key: identity }), pager(total),
+    table('Clients', clients, columnsOf(topic, setLimited), { none, key: identity }), pager(total),
   ])}
-    </section>`;
+    </section>
+    ${limited && h(ClientQuotas, { client: limited, close: () => setLimited(null) })}`;
 }
 
 export const Clients = () => html`${heading('Clients', [])}${troubleCard(useTroubles())}${h(ClientTable, { topic: '' })}`;

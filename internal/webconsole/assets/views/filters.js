@@ -8,14 +8,15 @@ import { formatNames } from './record.js';
 
 /** @type {Record<string, string>} */
 const starts = { newest: 'Newest', oldest: 'Oldest', offset: 'An offset', time: 'A time', end: 'Live tail' };
-const texts = ['text', 'value', 'key', 'header', 'where'];
+const texts = ['text', 'value', 'keyIs', 'key', 'header', 'where'];
 
 /** What each filter behind the button says while it is set. @type {Record<string, (value: string) => string>} */
 const summaries = {
   partition: (n) => `Partition ${n}`,
   from: (start) => ({ offset: `From offset ${count(Number(param('at')))}`, time: `From ${time(Number(param('at')))}`, oldest: 'Oldest first' })[start] ?? starts[start],
   until: (ms) => `Before ${time(Number(ms))}`,
-  key: (text) => `Key: ${text}`, value: (text) => `Value: ${text}`, header: (text) => `Header: ${text}`, where: (text) => text,
+  keyIs: (text) => `Key is: ${text}`, key: (text) => `Key contains: ${text}`,
+  value: (text) => `Value: ${text}`, header: (text) => `Header: ${text}`, where: (text) => text,
   ignoreCase: () => 'Any case', committed: () => 'Committed', keyFormat: (format) => `Keys: ${formatNames[format]}`, valueFormat: (format) => `Values: ${formatNames[format]}`,
 };
 
@@ -79,6 +80,7 @@ export function Filters({ partitions, search }) {
       ${select('Start from', from, Object.entries(starts), seek)}
       ${(from === 'offset' || from === 'time') && positionField(from, param('at'))}
       ${timeField('End before', 'until', param('until'))}
+      ${field('Key is', { name: 'keyIs' })}
       ${field('Key contains', { name: 'key' })}
       ${field('Value contains', { name: 'value' })}
       ${field('Header contains', { name: 'header', placeholder: 'name=value' })}

@@ -32,7 +32,7 @@ const steps = ({ topic, partition, log }, found) => html`
   <div class="columns">
     ${card('2. Search the index', [found.timeIndex && indexSearch(found.timeIndex, true), indexSearch(found.offsetIndex, false)])}
     ${card('3. Scan the batches', html`<p class="body">
-        ${found.removed && 'That offset was compacted away, so a consumer gets the next record. '}
+        ${found.removed && 'That offset no longer has a record, so a consumer gets the next record. '}
         From there the broker reads ${plural(found.scannedCount, 'batch header')} of this ${size(found.fileBytes)} file, and arrives at${' '}
         ${link(recordPath(topic, partition, found.offset), `offset ${count(found.offset)}`)}.
       </p>

@@ -44,7 +44,7 @@ export function Partition({ topic, partition, tab }) {
     const seesConfigs = log.allowed.includes('DescribeConfigs');
     return tabs((rest) => path + rest, tab, [
       ['', 'Segments', () => h(Segments, props)], ['find', 'Find', () => h(Find, props)],
-      ['retention', 'Retention', () => h(Retention, props), seesConfigs], ['cleaner', 'Cleaner', () => h(Cleaner, props), seesConfigs],
+      ['retention', 'Retention', () => h(Retention, props), seesConfigs], ['cleaner', 'Cleaner', () => h(Cleaner, props), log.compacted],
     ]);
   })}`;
 }

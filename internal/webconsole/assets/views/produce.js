@@ -1,12 +1,13 @@
 import { h } from 'preact';
-import { useEffect, useState } from 'preact/hooks';
-import { asApiError, query, useApi } from '../lib/api.js';
+import { useEffect, useLayoutEffect, useState } from 'preact/hooks';
+import { asApiError, pollMs, query, useApi } from '../lib/api.js';
 import { encode, indented } from '../lib/bytes.js';
 import { sentence } from '../lib/format.js';
 import { checkbox, field, select, useAction, useSettled, withValue, withValues } from '../lib/forms.js';
 import { param, recordPath, topicPath, withParams } from '../lib/router.js';
+import { mayDiscard } from '../lib/unsent.js';
 import { button, card, html, link, loaded, muted, notice } from '../lib/widgets.js';
-import { draftOf, emptyDraft, headerLine, headersOf } from './draft.js';
+import { draftOf, emptyDraft, forgetDraft, headersOf, keepDraft, unsentDraft } from './draft.js';
 import { compactionWarning, writeRecord } from './record.js';
 import { schemaFormats } from './schema.js';
 
@@ -66,6 +67,13 @@ async function partitionsFor({ name, partitionList }, key, tombstone) {
   return partitions;
 }
 
+/** Names the schema with which a part is written. @param {Part} part @param {Api.Template} latest */
+function schemaNote({ kept, schemaId }, latest) {
+  const named = `${schemaFormats[latest.format]}, version ${latest.version}, schema ${latest.schemaId}`;
+  if (kept === undefined || schemaId === latest.schemaId) return named;
+  return `Unless you edit it, it keeps ${schemaId ? `schema ${schemaId}` : 'its own schema'}. An edit is written with ${named}.`;
+}
+
 /** Chooses the subject of a key or value, and offers its template. @param {{topic: string, title: string, part: Part, change: (to: Partial<Part>) => void}} props */
 function Subject({ topic, title, part, change }) {
   /** @type {Resource<{subjects: string[]}>} */
@@ -90,74 +98,104 @@ function Subject({ topic, title, part, change }) {
     </div>
     ${current && error && notice(sentence(error.message), 'warn')}
     ${template && html`<div class="actions">
-      ${muted(`${schemaFormats[template.format]}, version ${template.version}, schema ${template.schemaId}`)}${button(`Use the ${title.toLowerCase()} template`, insert, 'quiet')}
+      ${muted(schemaNote(part, template))}${button(`Use the ${title.toLowerCase()} template`, insert, 'quiet')}
     </div>`}`;
 }
 
-/** @param {Part} initial @returns {[Part, (to: Partial<Part>) => void]} */
-function usePart(initial) {
-  const [part, setPart] = useState(initial);
-  return [part, (to) => setPart((old) => ({ ...old, ...to, kept: undefined }))];
-}
-
-/** @param {{topic: Api.Topic, draft: Draft}} props */
-function ProduceForm({ topic, draft }) {
-  const [key, changeKey] = usePart(draft.key);
-  const [value, changeValue] = usePart(draft.value);
-  const [tombstone, setTombstone] = useState(draft.tombstone);
+/** @param {{topic: Api.Topic, initial: Draft, discard: () => void}} props */
+function ProduceForm({ topic, initial, discard }) {
+  const [draft, setDraft] = useState(initial);
+  const [unsent, setUnsent] = useState(initial === unsentDraft(topic));
+  useLayoutEffect(() => { if (unsent) keepDraft(topic, draft); }, [unsent, draft]);
+  const { key, value, tombstone, original } = draft;
+  /** @param {Partial<Draft>} to */
+  const edit = (to) => setDraft((old) => ({ ...old, ...to }));
   const [written, setWritten] = useState(/** @type {{partition: number, offset: number} | null} */ (null));
   const placement = usePlacement(topic, key.text, key.format);
   const { run, busy, failure } = useAction();
   // A copy stays in its partition for as long as it has its key.
-  const ownPartition = key.kept === undefined ? undefined : draft.partition;
-  const submit = withValues(({ headers, partition }) => run(async () => {
+  const ownPartition = key.kept === undefined ? undefined : original?.partition;
+  const submit = withValues(() => run(async () => {
     setWritten(null);
     // A header that names the schema of the copied bytes would be wrong for new ones.
     const stale = [key.kept === undefined && '__key_schema_id', (value.kept === undefined || tombstone) && '__value_schema_id'];
     const record = {
       key: key.kept ?? (key.text ? await bytesOf(topic.name, key) : null),
       value: tombstone ? null : value.kept ?? await bytesOf(topic.name, value),
-      headers: headersOf(headers, draft).filter((header) => !draft.headers.includes(header) || !stale.includes(header.key)),
+      headers: headersOf(draft).filter((header) => !original?.headers.includes(header) || !stale.includes(header.key)),
     };
-    const chosen = partition || ownPartition;
+    const chosen = draft.partition || ownPartition;
     for (const n of chosen === undefined ? await partitionsFor(topic, record.key, tombstone) : [chosen]) {
       setWritten(await writeRecord(topic.name, n, record));
     }
+    if (unsentDraft(topic) !== draft) return; // the user has typed on meanwhile
+    forgetDraft(topic);
+    setUnsent(false);
   }));
-  /** @param {string} title @param {Part} part @param {(to: Partial<Part>) => void} change @param {Record<string, unknown>} attributes */
-  const fields = (title, part, change, attributes, tag = 'input') => html`<div class="row">
-      ${field(title, { ...attributes, value: part.text, onInput: withValue((text) => change({ text })) }, tag)}
-      ${select(`${title} format`, part.format, formats, (format) => change({ format }))}
-    </div>
-    ${part.format === 'schema' && h(Subject, { topic: topic.name, title, part, change })}`;
-  const isCopy = draft.offset !== undefined;
+  /** @param {string} title @param {'key' | 'value'} name @param {Record<string, unknown>} attributes */
+  function fields(title, name, attributes, tag = 'input') {
+    const part = draft[name];
+    /** @param {Partial<Part>} to */
+    const change = (to) => setDraft((old) => ({ ...old, [name]: { ...old[name], ...to, kept: undefined } }));
+    return html`<div class="row">
+        ${field(title, { ...attributes, value: part.text, onInput: withValue((text) => change({ text })) }, tag)}
+        ${select(`${title} format`, part.format, formats, (format) => change({ format }))}
+      </div>
+      ${part.format === 'schema' && h(Subject, { topic: topic.name, title, part, change })}`;
+  }
+  /** Selects and checkboxes report their change after this event, and must not be rendered before. @param {Event} event */
+  const typing = ({ target }) => target instanceof Element && !target.matches('select, [type=checkbox]') && setUnsent(true);
+  const caption = original ? `Edit and send offset ${original.offset} of partition ${original.partition}` : 'Produce a record';
   return html`<div class="columns">
-    ${card(isCopy ? `Edit and send offset ${draft.offset} of partition ${draft.partition}` : 'Produce a record', html`<form class="body stack" onSubmit=${submit}>
-      ${fields('Key', key, changeKey, { placeholder: key.kept === '' ? 'Empty' : 'null' })}
-      ${fields('Value', value, changeValue, { rows: value.format === 'schema' ? 12 : 6, disabled: tombstone }, 'textarea')}
-      ${checkbox('Null value: a tombstone, which deletes the key from a compacted topic', tombstone, setTombstone)}
-      ${field('Headers, one name=value per line', { name: 'headers', rows: 2, defaultValue: draft.headers.map(headerLine).join('\n') }, 'textarea')}
-      ${field('Partition', { name: 'partition', type: 'number', min: 0, max: topic.partitions - 1, placeholder: ownPartition === undefined ? 'By key' : `${ownPartition}, as the original` })}
-      ${isCopy && key.text && compactionWarning(topic, tombstone)}
+    ${card(caption, html`<form class="body stack" onSubmit=${submit} onInput=${typing}>
+      ${fields('Key', 'key', { placeholder: key.kept === '' ? 'Empty' : 'null' })}
+      ${fields('Value', 'value', { rows: value.format === 'schema' ? 12 : 6, disabled: tombstone }, 'textarea')}
+      ${checkbox('Null value: a tombstone, which deletes the key from a compacted topic', tombstone, (on) => edit({ tombstone: on }))}
+      ${field('Headers, one name=value per line', { rows: 2, value: draft.headers, onInput: withValue((headers) => edit({ headers })) }, 'textarea')}
+      ${field('Partition', {
+    type: 'number', min: 0, max: topic.partitions - 1, value: draft.partition, onInput: withValue((partition) => edit({ partition })),
+    placeholder: ownPartition === undefined ? 'By key' : `${ownPartition}, as the original`,
+  })}
+      ${original && key.text && compactionWarning(topic, tombstone)}
       ${failure}
       ${written && notice(['Written to ', link(recordPath(topic.name, written.partition, written.offset), `partition ${written.partition} at offset ${written.offset}`), '.'], 'ok')}
-      <div class="actions"><button class="primary" aria-disabled=${busy}>Produce</button></div>
+      <div class="actions"><button class="primary" aria-disabled=${busy}>Produce</button>${unsent && button('Discard', () => mayDiscard() && discard())}</div>
     </form>`)}
     <div>${placementCard(topic, placement)}</div>
   </div>`;
 }
 
-/** @param {{topic: Api.Topic, position: string}} props */
-function Copy({ topic, position }) {
+/** @param {{topic: Api.Topic, position: string, form: (draft: Draft) => import('../lib/widgets.js').Content}} props */
+function Copy({ topic, position, form }) {
   const [resource, setResource] = useState(/** @type {Resource<Draft>} */ ({ current: true }));
+  const load = () => draftOf(topic.name, position)
+    .then((data) => setResource({ data, current: true }), (thrown) => setResource({ error: asApiError(thrown), current: true }));
+  useEffect(() => { load(); }, []);
   useEffect(() => {
-    draftOf(topic.name, position).then((data) => setResource({ data, current: true }), (thrown) => setResource({ error: asApiError(thrown), current: true }));
-  }, []);
-  return loaded(resource, (draft) => h(ProduceForm, { topic, draft }));
+    const timer = resource.error?.transient ? setTimeout(load, pollMs) : undefined;
+    return () => clearTimeout(timer);
+  }, [resource]);
+  return loaded(resource, form);
 }
 
-/** @param {{topic: Api.Topic, subjects: Resource<{subjects: string[]}>}} props */
-export function Produce({ topic, subjects }) {
-  if (param('copyOf')) return h(Copy, { key: param('copyOf'), topic, position: param('copyOf') });
-  return subjects.current && h(ProduceForm, { topic, draft: emptyDraft(topic.name, subjects.data?.subjects ?? []) });
+/** @typedef {{topic: Api.Topic, subjects: Resource<{subjects: string[]}>}} ProduceProps */
+
+/** Continues the topic's unsent draft, unless another record is to be edited. @param {ProduceProps & {position: string, discard: () => void}} props */
+function Editor({ topic, subjects, position, discard }) {
+  const [left] = useState(unsentDraft(topic));
+  /** @param {Draft} initial */
+  const form = (initial) => h(ProduceForm, { topic, initial, discard });
+  if (left && (!position || position === `${left.original?.partition}:${left.original?.offset}`)) return form(left);
+  if (position) return h(Copy, { topic, position, form });
+  return subjects.current && form(emptyDraft(topic.name, subjects.data?.subjects ?? []));
+}
+
+/** @param {ProduceProps} props */
+export function Produce(props) {
+  const [discards, setDiscards] = useState(0);
+  function discard() {
+    forgetDraft(props.topic);
+    setDiscards(discards + 1);
+  }
+  return h(Editor, { ...props, key: `${discards} ${param('copyOf')}`, position: param('copyOf'), discard });
 }

@@ -7,7 +7,9 @@ import { badge, bar, button, code, gaps, html, link, muted, notice, pageSize, ta
 import { useExport } from './export.js';
 import { Filters, isSearch, searchParams } from './filters.js';
 import { decodedPreview, RecordDetail, transactionBadge } from './record.js';
+import { countsOffsets } from './topics.js';
 
+/** The live tail keeps only this many rows. */
 const rowsMax = 500;
 const tailPauseMs = 500;
 
@@ -35,7 +37,7 @@ function useSearch(path, live) {
       try {
         /** @type {Api.Search} */
         const step = await request('GET', withParams(path, { cursor, survey, limit: live ? rowsMax : wanted }), undefined, signal);
-        records = live ? withOutcomes([...step.records.toReversed(), ...records].slice(0, rowsMax)) : [...records, ...step.records].slice(-rowsMax);
+        records = live ? withOutcomes([...step.records.toReversed(), ...records].slice(0, rowsMax)) : [...records, ...step.records];
         [cursor, scanned, wanted] = [step.cursor, scanned + step.scanned, step.remaining > 0 ? wanted - step.records.length : 0];
         undecoded ??= step.undecoded;
         survey = step.survey;
@@ -60,13 +62,14 @@ function useSearch(path, live) {
 }
 
 /** Says how far a search has come, or which part of the topic is shown. @param {Api.Search} found @param {boolean} live */
-function summary({ records, scanned, remaining }, live) {
-  const shown = `${records.length === rowsMax ? 'Last ' : ''}${plural(records.length, 'record')}`;
-  if (live) return remaining > 0 ? `${shown} · ${count(remaining)} behind` : shown;
+function summary({ records, scanned, remaining }, live, sparse = false) {
+  const shown = `${live && records.length === rowsMax ? 'Last ' : ''}${plural(records.length, 'record')}`;
+  if (live) return remaining > 0 ? `${shown} · ${plural(remaining, 'offset')} behind` : shown;
   if (isSearch()) return `${shown} · searched ${count(scanned)} of ${count(scanned + remaining)} offsets`;
-  if (remaining === 0 || records.length === rowsMax) return shown;
+  if (remaining === 0) return shown;
   const part = { '': 'Newest', newest: 'Newest', oldest: 'Oldest' }[param('from')] ?? 'First';
-  return `${part} ${count(records.length)} of ${count(scanned + remaining)}`;
+  const total = count(records.length + remaining);
+  return [`${part} ${count(records.length)} of `, sparse || param('from') === 'time' ? countsOffsets(`at most ${total}`) : total];
 }
 
 /** Offers to apply a search such as `total > 200` to the fields of the values. */
@@ -79,8 +82,8 @@ function filterOffer() {
   </div>`;
 }
 
-/** @param {{topic: string, path: string, live: boolean, knownGaps?: string[]}} props */
-function Results({ topic, path, live, knownGaps }) {
+/** @param {{topic: Api.Topic, path: string, live: boolean}} props */
+function Results({ topic: { name: topic, sparse, missing: knownGaps }, path, live }) {
   const found = useSearch(path, live);
   const { records, cursor, scanned, remaining, missing, undecoded, hint, running, setRunning, error } = found;
   const exported = useExport(topic, path);
@@ -89,7 +92,7 @@ function Results({ topic, path, live, knownGaps }) {
   const pausable = live || (running ? searching || Boolean(error) : interrupted);
   return html`<div class="progress" aria-busy=${running && !cursor}>
       ${live && badge(running ? 'Live' : 'Paused', running ? 'ok' : '')}${searching && bar(scanned, scanned + remaining)}
-      <span role=${live ? undefined : 'status'}>${summary(found, live)}</span>
+      <span role=${live ? undefined : 'status'}>${summary(found, live, sparse)}</span>
       <div class="actions">
         ${pausable && button(running ? 'Stop' : 'Continue', () => setRunning(!running))}
         ${live ? button('Newest', () => setParams({ from: '' })) : button('Follow', () => setParams({ from: 'end', at: '', until: '' }))}
@@ -115,7 +118,7 @@ export function Records(topic) {
   const path = withParams(`${topicPath(topic.name)}/records`, Object.fromEntries(searchParams.map((p) => [p, param(p)])));
   return html`<section class="card records">
     ${h(Filters, { partitions: topic.partitions, search: () => setSearches(searches + 1) })}
-    ${h(Results, { key: `${searches}${path}`, topic: topic.name, path, live: param('from') === 'end', knownGaps: topic.missing })}
+    ${h(Results, { key: `${searches}${path}`, topic, path, live: param('from') === 'end' })}
     ${param('record') && h(RecordDetail, { key: param('record'), topic, position: param('record') })}
   </section>`;
 }

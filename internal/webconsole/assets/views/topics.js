@@ -15,12 +15,10 @@ export function health(t) {
 }
 
 /** A count of offsets, where records are meant. @param {import('../lib/widgets.js').Content} text */
-export const countsOffsets = (text) => explained(text, 'This counts offsets. Some may be transaction markers, aborted or compacted away.');
+export const countsOffsets = (text) => explained(text, 'This counts offsets. Some may be transaction markers, aborted, erased or compacted away.');
 
 /** @param {Api.TopicSummary} t */
-export const recordCount = (t) => t.offsets > 0 && (t.transactional || t.cleanupPolicy?.includes('compact'))
-  ? countsOffsets(`at most ${count(t.offsets)}`)
-  : count(t.offsets);
+export const recordCount = (t) => t.offsets > 0 && t.sparse ? countsOffsets(`at most ${count(t.offsets)}`) : count(t.offsets);
 
 /** @param {Api.TopicSummary} t */
 export const retentionOf = (t) => t.cleanupPolicy?.includes('delete') ? duration(t.retentionMs) : unknown;
