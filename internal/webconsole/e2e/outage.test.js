@@ -61,7 +61,7 @@ test('open pages recover from the restart of their node, without a reload', asyn
   const { partition } = (await api('GET', '/topics/orders')).partitionList.find((p) => p.leader === 1);
   const views = [
     ['/', 'The cluster is healthy.'], ['/topics', 'in sync'], ['/topics/orders?from=end', 'Live'], ['/topics/orders/produce', 'Produce a record'],
-    [`/topics/orders/partitions/${partition}`, 'Segment files'], ['/groups/billing', 'orders-0'], ['/brokers/1/configs', 'server.properties'],
+    [`/topics/orders/partitions/${partition}`, 'Segment files'], ['/groups/billing', /^orders-\d+$/], ['/brokers/1/configs', 'server.properties'],
     ['/topics/orders', 'Newest 50'],
   ];
   const tabs = await Promise.all(views.map(async ([path, text]) => {

@@ -125,10 +125,13 @@ async function visit(path) {
   await page.waitForFunction(() => !document.querySelector('[aria-busy=true]'));
 }
 
-/** Follows every link that the pages offer, and returns the paths. No page may show an error or ask for what is denied. */
+/**
+ * Follows every link that the pages offer, and returns the paths. No page may show an error or ask for what is denied.
+ * Only a partition's page finds out by asking, and then leads to its topic.
+ */
 async function walk() {
   const denied = [];
-  const note = (response) => response.status() === 403 && denied.push(response.url());
+  const note = (response) => response.status() === 403 && !/partitions\/\d+$/.test(response.url()) && denied.push(response.url());
   page.on('response', note);
   const paths = new Set(['/topics']);
   for (const path of paths) {

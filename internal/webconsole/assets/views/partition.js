@@ -1,7 +1,8 @@
 import { h } from 'preact';
+import { useLayoutEffect } from 'preact/hooks';
 import { useApi } from '../lib/api.js';
 import { plural, relative, size, sum, time, unknown } from '../lib/format.js';
-import { partitionPath, topicPath, withParams } from '../lib/router.js';
+import { navigate, partitionPath, topicPath, withParams } from '../lib/router.js';
 import { badge, bar, card, code, gaps, heading, html, loaded, muted, table, tabs } from '../lib/widgets.js';
 import { Cleaner } from './cleaner.js';
 import { Elections } from './elections.js';
@@ -36,9 +37,12 @@ export function Partition({ topic, partition, tab }) {
   const path = partitionPath(topic, partition);
   /** @type {Resource<Api.Partition>} */
   const resource = useApi(path, { every: 1000 });
+  // Groups and findings link here. Without Read, the topic's table has what the user may see of the partition.
+  const denied = resource.error?.status === 403;
+  useLayoutEffect(() => { if (denied) navigate(`${topicPath(topic)}/partitions`, true); }, [denied]);
   return html`
     ${heading(`${topic}-${partition}`, [['/topics', 'Topics'], [`${topicPath(topic)}/partitions`, topic]], html`<a class="button" href=${withParams(topicPath(topic), { partition })}>Browse records</a>`)}
-    ${resource.error && h(Elections, { topic, partition })}
+    ${resource.error?.transient && h(Elections, { topic, partition })}
     ${loaded(resource, (log) => {
     const props = { topic, partition, path, log };
     const seesConfigs = log.allowed.includes('DescribeConfigs');
