@@ -360,7 +360,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Share group {{ $labels.group }} has given up records of topic {{ $labels.topic }}
-          description: Repair its consumers. If it has a dead-letter topic, quire group redrive sends the records back.
+          description: Repair its consumers, and give it a dead-letter topic, from which such records can be sent back.
           runbook_url: docs/how-to/share-groups.md#outlast-an-outage
       - alert: QuireDeadLetters
         expr: max by (job, group) (quire_finding{kind="dead_letters"})

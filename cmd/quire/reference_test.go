@@ -138,7 +138,8 @@ var routes = map[string][2]string{
 		"JSON: brokers, quorum and operations. `status=true` adds `health`, `findings`, `elections` and `powerCut`, " +
 			"as in `quire cluster status --json`. With the others, `plan` and `stop` are as if those operations had been started.",
 	},
-	"GET /groups/unread":     {"`at`", "JSON: what this leader has after each of some offsets. Coordinators ask for it to measure lag."},
+	"GET /groups/unread": {"`at`, optional `about`, `of`",
+		"JSON: the records, dead letters or readers after some offsets. Coordinators ask for it."},
 	"GET /elections":         {"optional `topic`, `limit`", "JSON: the partitions without a leader, with each replica's log, the brokers that are `awaited`, the `best` live one, and what electing it `drops`."},
 	"GET /cluster/load":      {"", "JSON: this broker's log directories, with their space and the size of each replica."},
 	"GET /cluster/power-cut": {"", "JSON: what a power cut of all nodes `loses`: `nothing`, `records` or `unknown`. It is `powerCut` in `quire cluster status --json`."},
@@ -146,7 +147,7 @@ var routes = map[string][2]string{
 	"GET /health": {"", "JSON: the [findings](../how-to/monitor.md#findings), each with its cause and fix; " +
 		"`[]` if there are none."},
 	"GET /groups/events": {"optional `group`, `topic`, `kind`", "JSON: recent joins, leaves, rebalances and out-of-range fetches."},
-	"GET /groups/lag":    {"optional `group`", "JSON: lag per partition, in records and seconds."},
+	"GET /groups/lag":    {"optional `group`", "JSON: lag per partition, in records and seconds, and the `stuck` partitions."},
 
 	"GET /debug/metrics":         {"optional `node`", "The metrics of any node."},
 	"GET /debug/node":            {"optional `node`", "JSON: a node's version, limits and settings, without secrets."},

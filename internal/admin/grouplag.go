@@ -19,6 +19,7 @@ import (
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/inspect"
 	"github.com/quire-log/quire/internal/tiered/remotelog"
+	"github.com/quire-log/quire/internal/wire/readings"
 )
 
 // A GroupLag is how far a group is behind on one partition. The committed offset is read before the partition's offsets, which only
@@ -29,9 +30,6 @@ type GroupLag struct {
 	Partition int32  `json:"partition"`
 	Committed int64  `json:"committed"`
 	Unread
-	// StuckSeconds is for how long a record has waited while the committed offset stayed, if that is at least stuckAfter.
-	// Only a measurement of one group has it. See IsStuck.
-	StuckSeconds float64 `json:"stuckSeconds,omitempty"`
 
 	// For a share group, Committed is the start offset, and Completed counts the acknowledged and archived offsets above it.
 	Share     bool  `json:"share,omitempty"`
@@ -91,6 +89,8 @@ type lagMeasurement struct {
 type LagMeter struct {
 	peers    *peerSet
 	diskWait *DiskWait
+	readings *readings.Table
+	letters  letterCounts
 
 	// The fields below are copied from Options.
 	id         int32
@@ -103,9 +103,9 @@ type LagMeter struct {
 	log        *slog.Logger
 }
 
-func newLagMeter(o Options, peers *peerSet, diskWait *DiskWait) *LagMeter {
+func newLagMeter(o Options, peers *peerSet, diskWait *DiskWait, table *readings.Table) *LagMeter {
 	return &LagMeter{
-		peers: peers, diskWait: diskWait,
+		peers: peers, diskWait: diskWait, readings: table,
 		id: o.ID, image: o.Image, replicas: o.Replicas, groups: o.Groups,
 		brokers: o.Brokers, readShares: o.ShareProgress, log: o.Log, memory: o.Memory,
 	}
@@ -190,18 +190,15 @@ func (lm *LagMeter) measureLags(scope lagScope) lagMeasurement {
 		l.subtractCompleted()
 		m.known = append(m.known, l)
 	}
-	if scope.only != "" {
-		lm.addStuckTimes(scope.only, m.known)
-	}
 	sortLags(m.known)
 	sortLags(m.unknown)
 	return m
 }
 
-func sortLags(lags []GroupLag) {
-	slices.SortFunc(lags, func(x, y GroupLag) int {
-		return cmp.Or(cmp.Compare(x.Group, y.Group), cmp.Compare(x.Topic, y.Topic), cmp.Compare(x.Partition, y.Partition))
-	})
+func sortLags(lags []GroupLag) { slices.SortFunc(lags, compareLags) }
+
+func compareLags(x, y GroupLag) int {
+	return cmp.Or(cmp.Compare(x.Group, y.Group), cmp.Compare(x.Topic, y.Topic), cmp.Compare(x.Partition, y.Partition))
 }
 
 // UnreadAt asks the leaders about the records that follow each place. The result lacks the places whose leader did not answer.
@@ -302,14 +299,15 @@ func ageSeconds(ms int64) float64 {
 	return max(time.Since(time.UnixMilli(ms)), 0).Seconds()
 }
 
-// lagsShownMax bounds the partitions of one answer of /groups/lag.
-const lagsShownMax = 100_000
+// These bound the partitions of one answer of /groups/lag, and those of them that it shows as stuck.
+const lagsShownMax, stuckShownMax = 100_000, 1000
 
 // showLags answers GET /groups/lag[?group=G] on the admin listener.
 func (a *Server) showLags(w http.ResponseWriter, r *http.Request) {
 	type response struct {
 		Complete   bool       `json:"complete"`
 		Partitions []GroupLag `json:"partitions"`
+		Stuck      []Stuck    `json:"stuck,omitempty"`
 		Missing    []string   `json:"missing,omitempty"` // why coordinators or leaders have not answered
 	}
 	// The others are asked first. Two brokers that each held their claim and asked the other would wait until their timeouts.
@@ -318,8 +316,9 @@ func (a *Server) showLags(w http.ResponseWriter, r *http.Request) {
 	m := a.Lag.measureLags(lagScope{only: r.FormValue("group"), partitionsMax: shownMax, topicsMax: unlimited})
 	defer m.claim.Release()
 	lags, complete, missing := m.known, m.complete(), a.Lag.explainGaps(m)
+	stuck := a.Lag.FindStuck(r.FormValue("group"), lags)
 	for _, got := range others {
-		lags = append(lags, got.Value.Partitions...)
+		lags, stuck = append(lags, got.Value.Partitions...), append(stuck, got.Value.Stuck...)
 		missing = append(missing, got.Value.Missing...)
 		complete = complete && got.Err == nil && got.Value.Complete
 		if got.Err != nil {
@@ -331,10 +330,13 @@ func (a *Server) showLags(w http.ResponseWriter, r *http.Request) {
 		missing = append(missing, noCoordinator)
 	}
 	lags = slices.DeleteFunc(lags, func(l GroupLag) bool { return hiddenLag(r, l) })
+	stuck = slices.DeleteFunc(stuck, func(s Stuck) bool { return hiddenLag(r, s.Lag()) })
 	sortLags(lags)
+	sortStuck(stuck)
 	slices.Sort(missing)
 	missing = slices.Compact(missing)
-	writeLongJSON(w, response{complete && len(lags) <= shownMax, []GroupLag{}, missing}, lags[:min(len(lags), shownMax)])
+	stuck = stuck[:min(len(stuck), stuckShownMax)]
+	writeLongJSON(w, response{complete && len(lags) <= shownMax, []GroupLag{}, stuck, missing}, lags[:min(len(lags), shownMax)])
 }
 
 const noCoordinator = "some groups have no coordinator: a partition of " + coordinator.OffsetsTopic + " is offline"

@@ -12,6 +12,7 @@ import (
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/wire"
 	"github.com/quire-log/quire/internal/wire/clients"
+	"github.com/quire-log/quire/internal/wire/readings"
 )
 
 // An Observer counts the requests that the broker handles and the bytes of each topic. It also keeps the table of clients,
@@ -24,8 +25,9 @@ type Observer struct {
 	bytesOut *prometheus.CounterVec
 	seconds  *prometheus.HistogramVec
 
-	traffic topicTraffic
-	clients *clients.Table
+	traffic  topicTraffic
+	clients  *clients.Table
+	readings *readings.Table
 
 	storageEvents *storage.EventRing
 	groupEvents   *GroupEvents
@@ -33,7 +35,7 @@ type Observer struct {
 
 func newObserver(o Options) *Observer {
 	ob := &Observer{storageEvents: o.StorageEvents, groupEvents: o.GroupEvents, clients: clients.NewTable(clientsMax())}
-	ob.traffic.image = o.Image
+	ob.traffic.image, ob.readings = o.Image, readings.NewTable(readingsMax())
 	counter := func(name, help string, labels ...string) *prometheus.CounterVec {
 		return prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, append([]string{"api"}, labels...))
 	}

@@ -14,7 +14,6 @@ import (
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/coordinator/group"
-	"github.com/quire-log/quire/internal/coordinator/group/offsets"
 	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/metadata/history"
@@ -124,6 +123,6 @@ type Replicas interface {
 type Groups interface {
 	Summaries(only string) (all []group.Summary, complete bool)
 	CommittedOffsets([]group.Summary) (all []kmsg.OffsetFetchResponseGroup, complete bool)
-	Moves(name string) (all []offsets.Move, complete bool)
+	Standings(only string, limit int) []group.Standing
 	IsAssigned(name string, c group.Client, topic string, partition int32) bool
 }

@@ -24,6 +24,8 @@ const (
 	unreadPath = "/groups/unread"
 	// placesPerQuery keeps a query below queryBytesMax, and its answer below largeResponse.
 	placesPerQuery = 10_000
+	// These values of its parameter "about" ask for something else than the unread records. Release 0.8.0 ignores the parameter.
+	aboutReaders, aboutLetters = "readers", "letters"
 )
 
 // askForUnread asks other brokers about their places. Each answer is in the order of its places. It has nil for an unknown place,
@@ -63,14 +65,51 @@ func (lm *LagMeter) unreadOn(leader int32, places []Place) ([]*Unread, error) {
 	return answers, nil
 }
 
+// askAbout asks brokers about their places, and this one by calling own. It leaves out the brokers that fail to answer.
+func askAbout[T any](lm *LagMeter, query url.Values, byBroker map[int32][]Place, own func([]Place) T) map[int32]T {
+	brokers := slices.Collect(maps.Keys(byBroker))
+	pending := scatter.Ask(brokers, len(brokers), func(broker int32) (answer T, _ error) {
+		switch {
+		case broker == lm.id:
+			return own(byBroker[broker]), nil
+		case broker < 0 || lm.brokers == nil || lm.image().RunsKafka(broker):
+			return answer, errors.ErrUnsupported
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), answerTimeout)
+		defer cancel()
+		asked := maps.Clone(query)
+		asked.Set("at", formatPlaces(byBroker[broker]))
+		err := lm.peers.query(ctx, broker, private.AdminRequest(unreadPath, asked), &answer)
+		return answer, err
+	})
+	answers := map[int32]T{}
+	for _, got := range pending.Gather() {
+		if got.Err != nil {
+			lm.log.Debug("failed to ask about partitions", "broker", got.From, "about", query.Get("about"), "error", got.Err)
+			continue
+		}
+		answers[got.From] = got.Value
+	}
+	return answers
+}
+
 func (a *Server) showUnread(w http.ResponseWriter, r *http.Request) {
 	places, err := parsePlaces(a.node.Image(), r.FormValue("at"))
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
+	var answer any
+	switch r.FormValue("about") {
+	case aboutReaders:
+		answer = a.Lag.ownReaders(places)
+	case aboutLetters:
+		answer = a.Lag.ownLetters(r.FormValue("of"), places)
+	default:
+		answer = a.Lag.ownUnread(places)
+	}
 	w.Header().Set("Content-Type", "application/json")
-	if err := json.NewEncoder(w).Encode(a.Lag.ownUnread(places)); err != nil {
+	if err := json.NewEncoder(w).Encode(answer); err != nil {
 		a.node.Log.Debug("failed to answer a query of unread records", "error", err)
 	}
 }

@@ -272,7 +272,7 @@ func (sc *selfCheck) logFindings(img *metadata.Image) (all []Finding) {
 	return all
 }
 
-// groupFindings reports the groups that are beyond the end of a log, or are about to lose unread records to retention.
+// groupFindings reports the groups that are stuck, have dead letters, are beyond the end of a log, or are about to lose unread records.
 func (sc *selfCheck) groupFindings(img *metadata.Image) (all []Finding) {
 	lags := sc.lag.measureLags(monitoredScope(sc.config(img)))
 	defer lags.claim.Release()
@@ -285,6 +285,7 @@ func (sc *selfCheck) groupFindings(img *metadata.Image) (all []Finding) {
 		f := findings.NotChecked(fmt.Sprint("some groups of broker ", sc.id), "they are still loading, or wait for a disk or for memory")
 		all = append(all, f.OnNode(sc.id))
 	}
+	all = slices.Concat(all, stuckFindings(sc.lag.FindStuck("", lags.known)), sc.lag.waitingFindings(img))
 	layers := sc.config(img)
 	for _, l := range lags.known {
 		tp := storage.TopicPartition{Topic: l.Topic, Partition: l.Partition}

@@ -46,7 +46,7 @@ func New(o Options) *Server {
 	a.diskWait = a.NewDiskWait(diskPatience)
 	a.Observer = newObserver(o)
 	a.peers = &peerSet{id: o.ID, image: o.Image, brokers: o.Brokers}
-	a.Lag = newLagMeter(o, a.peers, a.diskWait)
+	a.Lag = newLagMeter(o, a.peers, a.diskWait, a.Observer.readings)
 	a.checks = newSelfCheck(o, a.Lag)
 	a.views = newViewer(o, a.peers, a.checks)
 	a.metrics = newMetrics(a)

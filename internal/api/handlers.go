@@ -23,6 +23,7 @@ import (
 	"github.com/quire-log/quire/internal/security/quota"
 	"github.com/quire-log/quire/internal/storage/logdir"
 	"github.com/quire-log/quire/internal/wire"
+	"github.com/quire-log/quire/internal/wire/readings"
 )
 
 // Node is what all handlers know about the node that they run on.
@@ -83,6 +84,7 @@ type Observer interface {
 	Produced(topic *metadata.Topic, bytes int64)
 	Fetched(topic *metadata.Topic, bytes int64)
 	OffsetOutOfRange(client group.Client, p *replica.Partition, offset int64)
+	Readings() *readings.Table
 }
 
 // Metadata handles the APIs that a broker answers from its metadata image and settings.

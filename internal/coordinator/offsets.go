@@ -88,12 +88,21 @@ func (g *Groups) CommittedOffsets(groups []group.Summary) (all []kmsg.OffsetFetc
 	return all, complete
 }
 
-// Moves says when each committed offset of a group last changed.
-func (g *Groups) Moves(name string) (_ []offsets.Move, complete bool) {
-	ctx, cancel := context.WithTimeout(context.Background(), peekWait)
-	defer cancel()
-	moves, _, err := startPeek(g.shards, g.partitionFor(name), func(m *groupMachine, _ time.Time) []offsets.Move {
-		return m.Moves(name)
-	}).wait(ctx)
-	return moves, err == nil
+// Standings describes one group with consumers, or all if only is empty, as far as they have at most limit partitions together.
+// It leaves out the groups that are being loaded.
+func (g *Groups) Standings(only string, limit int) (all []group.Standing) {
+	ended, cancel := context.WithCancel(context.Background())
+	cancel() // they need not be committed
+	for _, s := range g.shards.all() {
+		if only != "" && s.partition != g.partitionFor(only) {
+			continue
+		}
+		some, _, err := startPeek(g.shards, s.partition, func(m *groupMachine, _ time.Time) []group.Standing {
+			return m.Standings(only, &limit)
+		}).wait(ended)
+		if err == nil {
+			all = append(all, some...)
+		}
+	}
+	return all
 }

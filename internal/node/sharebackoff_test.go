@@ -41,7 +41,7 @@ func TestABackoffOutlastsItsWorkerAndFollowsTheConfig(t *testing.T) {
 	must.Eventually(t, "nothing is left in memory after the back-off", func() bool { return stats().Partitions == 0 })
 }
 
-func TestAWorkingJobQueueNeedsNoAttention(t *testing.T) {
+func TestDeadLettersAreAFindingOnlyWhileTheyWait(t *testing.T) {
 	n, c := deadLetterNode(t, "errors.deadletterqueue.auto.create.topics.enable", "true")
 	c.put("t", pack(t, nil, "a"))
 	m := joinShare(t, n, "m", fromEarliest, toLetters)
@@ -52,6 +52,7 @@ func TestAWorkingJobQueueNeedsNoAttention(t *testing.T) {
 	}
 
 	must.Eventually(t, "the dead letter is written", func() bool { return strings.HasSuffix(m.progress()[0], " 0") })
+	pageHas(t, n, "/applications", "dead_letters_waiting", "has 1 dead letter waiting in dlq.t", "quire group redrive q")
 	c.ask(commitOf("q.redrive", "dlq.t", 0))
 	c.ask(commitOf("other.redrive", "dlq.t", 0))
 	pageHas(t, n, "/metrics", `quire_group_topic_lag_records{group="other.redrive",topic="dlq.t"} 1`)
@@ -63,8 +64,22 @@ func TestAWorkingJobQueueNeedsNoAttention(t *testing.T) {
 	now := time.Now()
 	counts := []sharefetch.GivenUp{{Group: "q", Topic: "t", Records: 1, Last: now}, {Group: "loses", Topic: "t", Records: 1, Last: now}}
 	img := n.broker.newest.Load()
-	soon, later := findings.GivenUp(img, counts, 1, now), findings.GivenUp(img, counts, 1, now.Add(2*time.Hour))
-	if len(soon) != 2 || len(later) != 1 || later[0].Group != "loses" {
-		t.Errorf("the findings are %+v, and two hours later %+v", soon, later)
+	if found := findings.GivenUp(img, counts, 1, now); len(found) != 1 || found[0].Group != "loses" {
+		t.Errorf("the findings are %+v", found)
 	}
+
+	if code, message := alter(n, kmsg.ConfigResourceTypeGroupConfig, "other", false, toLetters); code != 0 {
+		t.Fatal(message)
+	}
+	waits := func(group string, want int64) {
+		t.Helper()
+		if got, known := n.services.admin.Lag.WaitingLetters(n.Image(), group); !known || !got.Exact || got.Count != want {
+			t.Errorf("group %s has %+v, want %d; known: %v", group, got, want, known)
+		}
+	}
+	waits("q", 1)
+	waits("other", 0) // it only shares the topic
+	c.ask(commitOf("q.redrive", "dlq.t", 1))
+	waits("q", 0)
+	must.Eventually(t, "the finding ends", func() bool { return !strings.Contains(adminPage(n, "/applications"), "dead_letters") })
 }

@@ -85,3 +85,11 @@ func (p *Partition) StoredFor(offset Offset) (least, most time.Duration) {
 	}
 	return 0, math.MaxInt64
 }
+
+// LedFor returns how long this broker has led the partition in its present epoch, or 0 if it does not.
+func (p *Partition) LedFor() time.Duration {
+	if s := p.state.Load(); s.leading {
+		return time.Since(s.arrivals.began)
+	}
+	return 0
+}

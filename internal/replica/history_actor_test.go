@@ -14,6 +14,7 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/wire"
+	"github.com/quire-log/quire/internal/wire/readings"
 )
 
 // An actor runs one round of a background loop as a coroutine, which stops at each request that it sends.
@@ -54,6 +55,7 @@ type noObserver struct{}
 func (noObserver) Produced(*metadata.Topic, int64)                          {}
 func (noObserver) Fetched(*metadata.Topic, int64)                           {}
 func (noObserver) OffsetOutOfRange(group.Client, *replica.Partition, int64) {}
+func (noObserver) Readings() *readings.Table                                { return readings.NewTable(1) }
 
 func newActorPool() *actorPool {
 	// Without fetch sessions the handlers keep no state, so one set serves every broker.

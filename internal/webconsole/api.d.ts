@@ -128,8 +128,16 @@ declare namespace Api {
     coordinator: number; assignor: string; members: Member[]; offsets: Lag[]; stuck?: StuckRecord[]; deadLetterTopic?: string;
     lagHistory?: { ageMs: number; records: number }[];
   }
-  /** offset is that of the next record of a partition on which a group with members has not advanced for a minute. */
-  interface StuckRecord { topic: string; partition: number; committed: number; offset: number; seconds: number }
+  /**
+   * A partition on which a group with members does not advance. committed is -1 before its first commit there. offset is that of the first
+   * record that the client has not got past. With the cause paused, nothing points to that record.
+   */
+  interface StuckRecord {
+    topic: string; partition: number; committed: number; offset: number; seconds: number; cause: 'retries' | 'stopped' | 'paused';
+    client: { user?: string; clientId?: string; host?: string }; unread: Omit<Lag, 'topic' | 'partition' | 'committed'>;
+  }
+  /** Unless exact is true, count is an upper bound. */
+  interface WaitingLetters { count: number; exact: boolean }
   interface Member { id: string; instanceId: string | null; clientId: string; host: string; assignment: Record<string, number[] | null> }
   interface Lag { topic: string; partition: number; committed: number; logStartOffset: number; lastStableOffset: number; logEndOffset: number; records: number; exact: boolean; seconds: number; waitSeconds?: number; beyondEnd?: boolean }
   interface GroupEvent { time: string; kind: string; generation: number; member?: string; client?: string; cause?: string }

@@ -37,7 +37,8 @@ var (
 		alterCluster, {acl.Cluster, acl.AlterConfigs}, {acl.Cluster, acl.Describe}, {acl.Cluster, acl.DescribeConfigs},
 		{acl.Topic, acl.Alter}, {acl.Topic, acl.AlterConfigs}, {acl.Topic, acl.Create}, {acl.Topic, acl.Delete},
 		{acl.Topic, acl.Describe}, {acl.Topic, acl.DescribeConfigs}, {acl.Topic, acl.Read}, {acl.Topic, acl.Write},
-		{acl.Group, acl.Delete}, {acl.Group, acl.Describe}, {acl.Group, acl.Read},
+		{acl.Group, acl.AlterConfigs}, {acl.Group, acl.Delete}, {acl.Group, acl.Describe},
+		{acl.Group, acl.DescribeConfigs}, {acl.Group, acl.Read},
 	}
 )
 
@@ -170,6 +171,9 @@ func TestPermissionsOfConsoleRoutes(t *testing.T) {
 		{"GET /group-summaries?id=g", ""},
 		{"GET /groups/g", "group.describe"},
 		{"DELETE /groups/absent", "group.delete group.describe"},
+		{"GET /groups/g/configs", "group.describe group.describe_configs"},
+		{"PUT /groups/g/backoff {}", "group.alter_configs group.describe"},
+		{"GET /groups/g/dead-letters", "group.describe"},
 		{"GET /groups/g/events", "group.describe"},
 		{"GET /groups/g/troubles", "group.describe"},
 		{"GET /groups/g/redrive", "group.describe group.read"},

@@ -171,7 +171,7 @@ func TestEveryRouteChecksACLs(t *testing.T) {
 	grant(kadm.NewACLs().Groups("secret"), kadm.OpDescribe)
 	maps.Copy(allowed, map[string]string{
 		"GET /groups": "secret", "GET /group-summaries": `"topics":[]`, "GET /groups/{group}": `"offsets":[]`, "GET /groups/{group}/events": "", "GET /groups/{group}/reset": `"offsets":[]`,
-		"GET /groups/{group}/troubles": `"findings":[]`,
+		"GET /groups/{group}/troubles": `"findings":[]`, "GET /groups/{group}/dead-letters": `"count":0`,
 	})
 	check("secret")
 

@@ -11,34 +11,45 @@ import (
 	"github.com/quire-log/quire/internal/share/sharefetch"
 )
 
-// lettersShown is how long records that have a dead letter are reported. They are not lost, and a redrive does not end the finding.
-const lettersShown = time.Hour
-
 // GivenUp reports the share groups that have given up records on a broker. Their lag does not show it.
+// It leaves out the groups with a dead-letter topic, whose finding is that of WaitingLetters.
 func GivenUp(img *metadata.Image, counts []sharefetch.GivenUp, broker int32, now time.Time) (all []Finding) {
 	for _, g := range counts {
-		if img.Topic(g.Topic) == nil || (deadletter.Enabled(img, g.Group) && now.Sub(g.Last) >= lettersShown) {
+		if img.Topic(g.Topic) == nil || deadletter.Enabled(img, g.Group) {
 			continue
 		}
 		text := fmt.Sprintf("share group %q gave up %s of %s on broker %d at the delivery limit, the last %s ago",
 			g.Group, units.Count(g.Records, "record"), g.Topic, broker, units.FormatAge(now.Sub(g.Last).Milliseconds()))
-		all = append(all, Finding{
-			Kind: RecordsGivenUp, Subject: "group", Group: g.Group, Topic: g.Topic, Text: text, Fix: givenUpFix(img, g),
-		}.OnNode(broker))
+		fix := "repair its consumers, and give the group a dead-letter topic, from which such records can be sent back; " +
+			"`quire group events " + textfile.ShellQuote(g.Group) + "` lists their offsets" + backoffAdvice(img, g.Group)
+		f := Finding{Kind: RecordsGivenUp, Subject: "group", Group: g.Group, Topic: g.Topic, Text: text, Fix: fix}
+		all = append(all, f.OnNode(broker))
 	}
 	return all
 }
 
-func givenUpFix(img *metadata.Image, g sharefetch.GivenUp) string {
-	group := textfile.ShellQuote(g.Group)
-	fix := "repair its consumers, and give the group a dead-letter topic, from which such records can be sent back"
-	if deadletter.Enabled(img, g.Group) {
-		fix = "repair its consumers, and send the records back with `quire group redrive " + group + "`"
-	} else {
-		fix += "; `quire group events " + group + "` lists their offsets"
+// WaitingLetters reports the dead letters of a share group that have not been sent back. Unless exact is set, count is an upper bound.
+func WaitingLetters(img *metadata.Image, group string, count int64, exact bool) []Finding {
+	if count == 0 {
+		return nil
 	}
-	if _, backsOff := img.Config(metadata.GroupResource, g.Group, "share.delivery.backoff.ms"); !backsOff {
-		fix += "; `quire group config " + group + " share.delivery.backoff.ms=10s` lets records outlast an outage"
+	letters := units.Count(count, "dead letter")
+	if !exact {
+		letters = "at most " + letters
 	}
-	return fix
+	topic := deadletter.Topic(img, group)
+	return []Finding{{
+		Kind: DeadLettersWaiting, Subject: "group", Group: group, Topic: topic,
+		Text: fmt.Sprintf("share group %q has %s waiting in %s", group, letters, topic),
+		Fix: "repair its consumers, and send the records back with `quire group redrive " + textfile.ShellQuote(group) +
+			"`, whose flag --skip gives up those that cannot be sent" + backoffAdvice(img, group),
+	}}
+}
+
+// backoffAdvice continues the fix for a group without a back-off.
+func backoffAdvice(img *metadata.Image, group string) string {
+	if _, backsOff := img.Config(metadata.GroupResource, group, "share.delivery.backoff.ms"); backsOff {
+		return ""
+	}
+	return "; `quire group config " + textfile.ShellQuote(group) + " share.delivery.backoff.ms=10s` lets records outlast an outage"
 }

@@ -57,6 +57,9 @@ var (
 	LoginsFailing = declareOfApplication("logins_failing")
 	Denied        = declareOfApplication("denied")
 	Throttled     = declareOfApplication("throttled")
+
+	GroupStuck         = declareOfApplication("group_stuck")
+	DeadLettersWaiting = declareOfApplication("dead_letters_waiting")
 )
 
 // Kinds lists the kinds that are about the cluster, without Pending.

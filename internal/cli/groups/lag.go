@@ -71,6 +71,7 @@ func measureLag(ctx context.Context, a *client.Admin, groups ...*groupSummary) e
 }
 
 // countRecords takes the lag from /groups/lag, which leaves out transaction markers and aborted or deleted records.
+// For a single group, it also takes the partitions on which that is stuck.
 // Kafka has no such route, so without an answer the lag stays the difference of the offsets.
 func countRecords(ctx context.Context, a *client.Admin, groups []*groupSummary, ends map[client.TopicPartition]int64) {
 	type place struct {
@@ -78,6 +79,7 @@ func countRecords(ctx context.Context, a *client.Admin, groups []*groupSummary, 
 		client.TopicPartition
 	}
 	behind := map[place]*partitionSummary{}
+	mayBeStuck := len(groups) == 1 && len(groups[0].Members) > 0
 	for _, s := range groups {
 		for i, p := range s.Partitions {
 			if p.Committed != nil && *p.Committed < ends[p.id()] {
@@ -85,14 +87,17 @@ func countRecords(ctx context.Context, a *client.Admin, groups []*groupSummary, 
 			}
 		}
 	}
-	if len(behind) == 0 {
+	if len(behind) == 0 && !mayBeStuck {
 		return
 	}
 	query := url.Values{}
 	if len(groups) == 1 {
 		query.Set("group", groups[0].Name)
 	}
-	var answer struct{ Partitions []admin.GroupLag }
+	var answer struct {
+		Partitions []admin.GroupLag
+		Stuck      []admin.Stuck
+	}
 	body, status, err := a.QueryAdmin(ctx, "/groups/lag", query)
 	if err != nil || status != http.StatusOK || json.Unmarshal(body, &answer) != nil {
 		return
@@ -101,7 +106,11 @@ func countRecords(ctx context.Context, a *client.Admin, groups []*groupSummary, 
 		if p := behind[place{l.Group, client.TopicPartition{Topic: l.Topic, Partition: l.Partition}}]; p != nil {
 			// The answer is newer, so its offsets are those that fit its count.
 			p.Committed, p.End, p.Lag = &l.Committed, new(max(l.LogEnd, ends[p.id()])), &l.Records
-			p.measured = l
+		}
+	}
+	for _, found := range answer.Stuck {
+		if mayBeStuck && found.Group == groups[0].Name {
+			groups[0].addStuck(found)
 		}
 	}
 }

@@ -32,7 +32,7 @@ the offsets until a member has rejoined, for at most half of --timeout. If they 
 after three attempts.
 
 It works with Quire and Kafka, and with the classic and consumer protocols. It cannot fence consumers that assign
-partitions manually.
+partitions manually. The application of a streams group must be stopped.
 Exit code: 0 success, 1 failure, 2 usage error.`
 
 const groupResetExample = `  quire group reset billing --topic orders --to-datetime 2026-01-31T12:00:00Z
@@ -255,8 +255,14 @@ func (r *liveReset) group(ctx context.Context) (*client.ConsumerGroup, error) {
 	if err != nil && client.Is(err, kerr.GroupIDNotFound) {
 		all, _ := r.ListGroups(ctx, kmsg.NewPtrListGroupsRequest()) // only for a better message
 		for _, other := range all {
-			if kind := strings.ToLower(other.GroupType); other.Group == r.id && (kind == "share" || kind == "streams") {
-				return nil, fmt.Errorf("%s is a %s group; use kafka-%[2]s-groups --reset-offsets", r.id, kind)
+			switch kind := strings.ToLower(other.GroupType); {
+			case other.Group != r.id:
+			case kind == "share":
+				return nil, fmt.Errorf("%s is a share group; use kafka-share-groups --reset-offsets", r.id)
+			case kind == "streams" && other.GroupState != "Empty":
+				return nil, fmt.Errorf("%s is a streams group, whose members cannot be made to rejoin; stop the application first", r.id)
+			case kind == "streams":
+				return &client.ConsumerGroup{ID: r.id, State: other.GroupState}, nil
 			}
 		}
 		return &client.ConsumerGroup{ID: r.id, State: newGroup}, nil

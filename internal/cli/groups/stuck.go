@@ -3,48 +3,54 @@ package groups
 import (
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 
-	"github.com/quire-log/quire/internal/base/textfile"
+	"github.com/quire-log/quire/internal/admin"
+	"github.com/quire-log/quire/internal/admin/findings"
 	"github.com/quire-log/quire/internal/base/units"
+	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/storage"
 )
 
 // stuckShownMax bounds the partitions for which commands are shown. If more are stuck, no single record is the cause.
 const stuckShownMax = 3
 
-// stuck describes the record at which a group with members does not advance.
-type stuck struct {
-	Offset  int64   `json:"offset"`
-	Seconds float64 `json:"seconds"`
+// addStuck marks a partition as stuck. During a rebalance, the summary lacks one without a committed offset.
+func (s *groupSummary) addStuck(found admin.Stuck) {
+	id := client.TopicPartition{Topic: found.Topic, Partition: found.Partition}
+	i, listed := slices.BinarySearchFunc(s.Partitions, id, func(p partitionSummary, id client.TopicPartition) int {
+		return client.ComparePartitions(p.id(), id)
+	})
+	if !listed {
+		s.Partitions = slices.Insert(s.Partitions, i, partitionSummary{Topic: id.Topic, Partition: id.Partition, End: &found.Unread.LogEnd})
+	}
+	s.Partitions[i].Stuck = &found.Stall
+	s.stuck = append(s.stuck, found)
 }
 
-func (s *groupSummary) findStuck() {
-	var assigned []string
-	for _, m := range s.Members {
-		assigned = slices.AppendSeq(assigned, maps.Keys(m.Assigned))
-	}
-	for i, p := range s.Partitions {
-		if p.measured.IsStuck(len(s.Members), assigned) {
-			s.Partitions[i].Stuck = &stuck{p.measured.NextRecord(), p.measured.StuckSeconds}
+// writeStuck explains the first few partitions, beginning with those whose record may be the cause.
+func writeStuck(w io.Writer, all []admin.Stuck) {
+	paused := slices.DeleteFunc(slices.Clone(all), admin.Stuck.CanSkip)
+	all = append(slices.DeleteFunc(slices.Clone(all), func(s admin.Stuck) bool { return !s.CanSkip() }), paused...)
+	for _, s := range all[:min(len(all), stuckShownMax)] {
+		tp := storage.TopicPartition{Topic: s.Topic, Partition: s.Partition}
+		fmt.Fprintf(w, "\nGroup %s is stuck on %s for %s: %s.\n",
+			command.Printable(s.Group), tp, units.FormatAge(int64(s.Seconds*1000)), command.Printable(s.Explain()))
+		if !s.CanSkip() {
+			fmt.Fprintf(w, "  A skip would not help: %s.\n", findings.ResumeAdvice)
+			continue
+		}
+		read, skip := s.Commands(s.Group, tp)
+		fmt.Fprintf(w, "  To read it: %s\n  To skip it: %s\n", read, command.Printable(skip))
+		if s.OfStreamsGroup {
+			fmt.Fprintln(w, "  Stop the application before you skip.")
 		}
 	}
-}
-
-func (s *groupSummary) writeStuck(w io.Writer) {
-	all := slices.DeleteFunc(slices.Clone(s.Partitions), func(p partitionSummary) bool { return p.Stuck == nil })
-	group := command.Printable(textfile.ShellQuote(s.Name))
-	for _, p := range all[:min(len(all), stuckShownMax)] {
-		fmt.Fprintf(w, "\nThe group is stuck on %s: it has not advanced for %s. Its next record is at offset %d.\n",
-			p.id(), units.FormatAge(int64(p.Stuck.Seconds*1000)), p.Stuck.Offset)
-		fmt.Fprintf(w, "  To read it: quire consume %s --partition %d --from %d --count 1\n", p.Topic, p.Partition, p.Stuck.Offset)
-		fmt.Fprintf(w, "  To skip it: quire group reset %s --topic %s:%d --to-offset %d\n", group, p.Topic, p.Partition, p.Stuck.Offset+1)
-	}
 	if more := len(all) - stuckShownMax; more > 0 {
-		fmt.Fprintf(w, "\nIt is also stuck on %s.\n", command.Count(int64(more), "other partition"))
+		fmt.Fprintf(w, "\nAlso stuck: %s.\n", command.Count(int64(more), "other partition"))
 	}
-	if len(all) > 0 {
-		fmt.Fprintln(w, "Check the consumers' logs before you skip: one that commits seldom, or has just started, looks the same.")
+	if len(all) > len(paused) {
+		fmt.Fprintln(w, "Read the consumer's log before you skip: it may be failing on a later record of the same batch.")
 	}
 }

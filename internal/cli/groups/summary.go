@@ -25,7 +25,7 @@ With Kafka, or if the cluster cannot count them, it is the end offset minus the 
 If a partition's leader is missing, it shows the rest, names the partition, and exits with 1.
 For a share group, COMMITTED is the start offset.
 A partition without a committed offset has no lag; its records are counted separately.
-If the group has members, but has not advanced on a partition for a minute, it shows how to read and to skip the next record.`
+If the group is stuck on a partition, it names the client and the record, and shows how to read and to skip that.`
 
 // A groupSummary is what `quire group describe` shows. What is not known is nil.
 type groupSummary struct {
@@ -34,6 +34,8 @@ type groupSummary struct {
 	Partitions []partitionSummary `json:"partitions"`
 	Members    []memberSummary    `json:"members"`
 	Throttled  []admin.Finding    `json:"throttled,omitempty"`
+
+	stuck []admin.Stuck
 }
 
 // findQuotas looks for quotas that hold the members back. Kafka does not know them.
@@ -46,14 +48,12 @@ func (s *groupSummary) findQuotas(ctx context.Context, a *client.Admin) {
 }
 
 type partitionSummary struct {
-	Topic     string `json:"topic"`
-	Partition int32  `json:"partition"`
-	Committed *int64 `json:"committed"`
-	End       *int64 `json:"endOffset"`
-	Lag       *int64 `json:"lag"`
-	Stuck     *stuck `json:"stuck,omitempty"`
-
-	measured admin.GroupLag // zero unless the cluster has counted the lag
+	Topic     string          `json:"topic"`
+	Partition int32           `json:"partition"`
+	Committed *int64          `json:"committed"`
+	End       *int64          `json:"endOffset"`
+	Lag       *int64          `json:"lag"`
+	Stuck     *findings.Stall `json:"stuck,omitempty"`
 }
 
 func (p partitionSummary) id() client.TopicPartition {
@@ -97,7 +97,6 @@ func groupDescribe(env command.Env) *cobra.Command {
 				return client.Needs(err, "Describe on group "+words[0]+" and on its topics")
 			}
 			missing := measureLag(ctx, a, s)
-			s.findStuck()
 			s.findQuotas(ctx, a)
 			if *asJSON {
 				return errors.Join(command.WriteJSON(env.Stdout, s), missing)
@@ -177,7 +176,7 @@ func (s *groupSummary) write(w io.Writer) {
 	if slices.ContainsFunc(s.Partitions, partitionSummary.beyondEnd) {
 		fmt.Fprintln(w, "\nA negative lag is an offset beyond the log's end, so the group may skip new records. quire group reset moves it back.")
 	}
-	s.writeStuck(w)
+	writeStuck(w, s.stuck)
 	connect.WriteApplications(w, admin.ApplicationReport{Findings: s.Throttled})
 	if members != nil {
 		fmt.Fprintln(w)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/quire-log/quire/internal/admin"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
@@ -26,6 +27,7 @@ them has waited.
 For a share group, COMMITTED is the start offset, and records that are acknowledged after it do not count.
 "~" marks a difference of offsets, shown where counting the records would take too long.
 "beyond-end" marks a committed offset beyond the end of the log.
+A partition without a committed offset is listed only if the group is stuck on it. The cause and the remedy follow the table.
 Any node answers for the whole cluster.
 Exit code: 0 success, 1 failure, 2 usage error.`
 
@@ -98,11 +100,11 @@ func askGroups(env command.Env, c *cobra.Command, path string, show showFunc) *c
 
 // groupsIn lists the groups of the rows in a response of /groups/lag or /groups/events.
 func groupsIn(body []byte) (names []string) {
-	var answer struct{ Partitions []struct{ Group string } }
+	var answer struct{ Partitions, Stuck []struct{ Group string } }
 	if json.Unmarshal(body, &answer) != nil && json.Unmarshal(body, &answer.Partitions) != nil {
 		return nil // client.Incomplete reports it
 	}
-	for _, row := range answer.Partitions {
+	for _, row := range slices.Concat(answer.Partitions, answer.Stuck) {
 		names = append(names, row.Group)
 	}
 	return names
@@ -136,37 +138,63 @@ func groupLag(env command.Env) *cobra.Command {
 	return askGroups(env, c, "/groups/lag", showLag)
 }
 
+// A lagRow is a partition in the answer of /groups/lag.
+type lagRow struct {
+	Group, Topic                                string
+	Partition                                   int32
+	Committed, LogStartOffset, LastStableOffset int64
+	LogEndOffset                                *int64
+	Records                                     int64
+	Exact                                       bool
+	Seconds                                     float64
+	WaitSeconds                                 *float64 // nil from an earlier release
+}
+
 func showLag(out io.Writer, body []byte) (int, error) {
 	var answer struct {
-		Partitions []struct {
-			Group, Topic                                string
-			Partition                                   int32
-			Committed, LogStartOffset, LastStableOffset int64
-			LogEndOffset                                *int64
-			Records                                     int64
-			Exact                                       bool
-			Seconds                                     float64
-			WaitSeconds                                 *float64 // nil from an earlier release
-		}
+		Partitions []lagRow
+		Stuck      []admin.Stuck
 	}
 	if err := json.Unmarshal(body, &answer); err != nil {
 		return 0, err
 	}
-	table := [][]string{{"GROUP", "TOPIC", "PARTITION", "COMMITTED", "LOG-START", "LAST-STABLE", "LAG", "BEHIND"}}
-	for _, p := range answer.Partitions {
-		lag := strconv.FormatInt(p.Records, 10)
-		if !p.Exact {
-			lag = "~" + lag
+	rows := answer.Partitions
+	for _, s := range answer.Stuck {
+		if u := s.Unread; s.Committed < 0 {
+			rows = append(rows, lagRow{
+				s.Group, s.Topic, s.Partition, s.Committed,
+				u.LogStart, u.LastStable, &u.LogEnd, u.Records, u.Exact, u.Seconds, u.WaitSeconds,
+			})
 		}
-		if p.LogEndOffset != nil && p.Committed > *p.LogEndOffset {
-			lag = beyondEndCell
-		}
-		behind := time.Duration(*cmp.Or(p.WaitSeconds, &p.Seconds) * float64(time.Second)).Round(time.Millisecond)
-		table = append(table, []string{p.Group, p.Topic, strconv.Itoa(int(p.Partition)), strconv.FormatInt(p.Committed, 10),
-			strconv.FormatInt(p.LogStartOffset, 10), strconv.FormatInt(p.LastStableOffset, 10), lag, behind.String()})
 	}
-	command.WriteTable(out, table[0], table[1:])
-	return len(answer.Partitions), nil
+	slices.SortStableFunc(rows, func(a, b lagRow) int {
+		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
+	var table [][]string
+	for _, p := range rows {
+		table = append(table, p.cells())
+	}
+	command.WriteTable(out, []string{"GROUP", "TOPIC", "PARTITION", "COMMITTED", "LOG-START", "LAST-STABLE", "LAG", "BEHIND"}, table)
+	writeStuck(out, answer.Stuck)
+	return len(rows), nil
+}
+
+func (p lagRow) cells() []string {
+	committed, lag := strconv.FormatInt(p.Committed, 10), strconv.FormatInt(p.Records, 10)
+	if p.Committed < 0 {
+		committed = "-"
+	}
+	if !p.Exact {
+		lag = "~" + lag
+	}
+	if p.LogEndOffset != nil && p.Committed > *p.LogEndOffset {
+		lag = beyondEndCell
+	}
+	behind := time.Duration(*cmp.Or(p.WaitSeconds, &p.Seconds) * float64(time.Second)).Round(time.Millisecond)
+	return []string{
+		p.Group, p.Topic, strconv.Itoa(int(p.Partition)), committed,
+		strconv.FormatInt(p.LogStartOffset, 10), strconv.FormatInt(p.LastStableOffset, 10), lag, behind.String(),
+	}
 }
 
 // groupEvents is `quire group events`.

@@ -140,7 +140,7 @@ func (s *Shard) ConsumerGroupHeartbeat(
 // Reads reports whether a client is a member of a group and has a partition.
 func (s *Shard) Reads(name string, client Client, topic string, partition int32) bool {
 	m := s.groups[name].members()
-	return m != nil && m.Reads(client, topic, partition)
+	return m != nil && m.Roster().Reads(client, topic, partition)
 }
 
 // Members counts the members of all groups, including those whose join is pending.

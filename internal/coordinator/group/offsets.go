@@ -117,25 +117,54 @@ type Summary struct {
 
 // Summaries describes the groups that have committed offsets: one group, or all if only is empty.
 func (s *Shard) Summaries(only string) (all []Summary) {
-	add := func(g *group) {
+	s.each(only, func(g *group) {
 		if topics, partitions, ms := g.offsets.Count(); partitions > 0 {
 			all = append(all, Summary{g.name(), topics, partitions, ms, !g.empty()})
 		}
-	}
-	if only == "" {
-		for _, g := range s.groups {
-			add(g)
-		}
-	} else if g := s.groups[only]; g != nil {
-		add(g)
-	}
+	})
 	return all
 }
 
-// Moves says when each committed offset of a group last changed.
-func (s *Shard) Moves(name string) []offsets.Move {
-	if g := s.groups[name]; g != nil {
-		return g.offsets.Moves()
+// A Standing is a group that has consumers, with the history of its commits.
+type Standing struct {
+	Name, Type string
+	Roster
+	Moves   []offsets.Move
+	Rhythms map[string]offsets.Rhythm // by topic
+	// InTransaction lists the partitions for which an open transaction has an offset. They have no Offset and no time.
+	InTransaction []offsets.Move
+}
+
+// Standings describes the groups that have consumers: one group, or all if only is empty. It leaves out those whose offsets
+// and assigned partitions exceed room, from which it subtracts the others.
+func (s *Shard) Standings(only string, room *int) (all []Standing) {
+	s.each(only, func(g *group) {
+		if g.empty() || *room <= 0 {
+			return
+		}
+		roster := g.members().Roster()
+		_, size, _ := g.offsets.Count()
+		for _, m := range roster.Members {
+			for _, t := range m.Partitions {
+				size += len(t.Partitions)
+			}
+		}
+		if len(roster.Members) > 0 && size <= *room {
+			*room -= size
+			groupType, _, _ := g.members().Listing()
+			all = append(all, Standing{g.name(), groupType, roster, g.offsets.Moves(), g.offsets.Rhythms(), g.offsets.Pending()})
+		}
+	})
+	return all
+}
+
+// each visits one group, or all if only is empty.
+func (s *Shard) each(only string, visit func(*group)) {
+	if only == "" {
+		for _, g := range s.groups {
+			visit(g)
+		}
+	} else if g := s.groups[only]; g != nil {
+		visit(g)
 	}
-	return nil
 }

@@ -19,6 +19,8 @@ import (
 // Callers of a Shard need no other import for these.
 type (
 	Client         = core.Client
+	Consumer       = core.Consumer
+	Roster         = core.Roster
 	Record         = core.Record
 	Entry          = core.Entry
 	Producer       = core.Producer

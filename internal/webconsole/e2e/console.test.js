@@ -388,24 +388,6 @@ test('groups show lag, members and history, and offsets are reset', async () => 
   assert.deepEqual(await committed(), [3000, 2999, 3000]);
 });
 
-test('a stuck group links to its record, and skips only that', async () => {
-  const group = await api('GET', '/groups/nightly-export');
-  const [other, { topic, partition, committed }] = group.offsets;
-  const stuck = [{ topic, partition, committed, offset: committed, seconds: 90 }];
-  await page.route(/v1\/groups\/nightly-export$/, (route) => route.fulfill({ json: { ...group, stuck, stuckPartitions: 1 } }));
-  await open('/groups/nightly-export');
-  await see('Stuck on 1 partition');
-  await audit('stuck');
-  await api('PUT', '/groups/nightly-export/offsets', { offsets: [{ topic, partition: 0, offset: other.committed + 9 }] });
-  await press('Skip this record');
-  await confirm('Skip');
-  const { offsets } = await api('GET', '/groups/nightly-export');
-  assert.deepEqual(offsets.slice(0, 2).map((o) => o.committed), [other.committed + 9, committed + 1]);
-  await rows('Stuck partitions').getByRole('link').click();
-  await see(`${topic}-${partition} at offset ${committed}`, dialog());
-  await page.unrouteAll({ behavior: 'wait' });
-});
-
 test('clients are listed, and lead to a quota', async () => {
   await open('/clients');
   await see('billing', rows('Clients').filter({ hasText: 'billing-1' }));

@@ -3,7 +3,6 @@ package rest
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -138,15 +137,6 @@ type groupSummary struct {
 	StuckPartitions    int   `json:"stuckPartitions"`
 }
 
-// A stuckRecord is the next record of a partition on which a group with members does not advance.
-type stuckRecord struct {
-	Topic     string  `json:"topic"`
-	Partition int32   `json:"partition"`
-	Committed int64   `json:"committed"`
-	Offset    int64   `json:"offset"`
-	Seconds   float64 `json:"seconds"`
-}
-
 type groupDetail struct {
 	Gaps
 	groupSummary
@@ -154,7 +144,7 @@ type groupDetail struct {
 	Assignor    string           `json:"assignor"`
 	Members     []member         `json:"members"`
 	Offsets     []admin.GroupLag `json:"offsets"`
-	Stuck       []stuckRecord    `json:"stuck,omitempty"`
+	Stuck       []admin.Stuck    `json:"stuck,omitempty"`
 	// DeadLetterTopic is that of a share group, if the caller may see it.
 	DeadLetterTopic string     `json:"deadLetterTopic,omitempty"`
 	Allowed         []string   `json:"allowed"`
@@ -176,28 +166,17 @@ func (c *call) detail(row groupRow) *groupDetail {
 		g.WaitSeconds = max(g.WaitSeconds, l.Waited())
 	}
 	c.addUncommitted(g)
-	g.findStuck()
+	if len(g.Members) > 0 && g.Type != "share" {
+		hides := func(s admin.Stuck) bool { return s.Group != g.ID || !c.seesTopic(s.Topic) }
+		g.Stuck = slices.DeleteFunc(c.node.Admin.Lag.FindStuck(g.ID, g.Offsets), hides)
+		g.StuckPartitions = len(g.Stuck)
+	}
 	slices.Sort(g.Topics)
 	g.Topics = slices.Compact(g.Topics)
 	if topic := deadletter.Topic(c.img, g.ID); g.Type == "share" && deadletter.Enabled(c.img, g.ID) && c.seesTopic(topic) {
 		g.DeadLetterTopic = topic
 	}
 	return g
-}
-
-func (g *groupDetail) findStuck() {
-	var assigned []string
-	if g.Type != "streams" { // its members are assigned tasks
-		for _, m := range g.Members {
-			assigned = slices.AppendSeq(assigned, maps.Keys(m.Assignment))
-		}
-	}
-	for _, l := range g.Offsets {
-		if l.IsStuck(len(g.Members), assigned) {
-			g.Stuck = append(g.Stuck, stuckRecord{l.Topic, l.Partition, l.Committed, l.NextRecord(), l.StuckSeconds})
-		}
-	}
-	g.StuckPartitions = len(g.Stuck)
 }
 
 // addUncommitted accounts for the partitions that members are assigned, and for which the group has no offset.

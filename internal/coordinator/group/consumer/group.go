@@ -120,14 +120,22 @@ func (c *Group) Listing() (groupType, protocolType, state string) {
 func (c *Group) Size() int   { return len(c.members) }
 func (c *Group) Empty() bool { return len(c.members) == 0 }
 
-func (c *Group) Reads(client core.Client, topic string, partition int32) bool {
-	t := c.s.Image().Topic(topic)
+func (c *Group) Roster() core.Roster {
+	r := core.Roster{Generation: c.epoch, AssignedMs: c.assignedMs}
 	for _, m := range c.members {
-		if t != nil && m.clientID == client.ID && m.clientHost == client.Host && m.assigned.Has(t.ID, partition) {
-			return true
+		consumer := core.Consumer{
+			Client:       core.Client{ID: m.clientID, Host: m.clientHost},
+			PollInterval: time.Duration(m.rebalanceTimeoutMs) * time.Millisecond,
 		}
+		for _, t := range m.assigned.Describe(c.s.Image()).TopicPartitions {
+			consumer.Partitions = append(consumer.Partitions, kmeta.ConsumerTopicPartitions{Topic: t.Topic, Partitions: t.Partitions})
+		}
+		r.Members, r.Topics = append(r.Members, consumer), append(r.Topics, m.topics...)
 	}
-	return false
+	for _, topics := range c.regexes {
+		r.Topics = append(r.Topics, topics...)
+	}
+	return r
 }
 
 // state returns the group state that ListGroups and ConsumerGroupDescribe show.

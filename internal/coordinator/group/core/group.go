@@ -17,8 +17,8 @@ type Group interface {
 	Empty() bool
 	// Subscribed reports whether a member may consume a topic, whose offsets must then be kept.
 	Subscribed(topic string) bool
-	// Reads reports whether a client is a member that has a partition.
-	Reads(client Client, topic string, partition int32) bool
+	// Roster lists the members that consume and commit offsets.
+	Roster() Roster
 	// MayCommit checks the sender of an OffsetCommit or TxnOffsetCommit.
 	MayCommit(now time.Time, c Committer) Permission
 	// MayFetch returns the error code for the sender of an OffsetFetch.

@@ -195,3 +195,23 @@ func (g *Group) Moves() (all []Move) {
 	})
 	return all
 }
+
+// Pending returns the partitions for which open transactions have offsets, as Moves without an offset or a time.
+func (g *Group) Pending() (all []Move) {
+	for _, p := range g.pending {
+		p.each(func(topic string, partition int32, _ *committed) bool {
+			all = append(all, Move{Topic: topic, Partition: partition})
+			return true
+		})
+	}
+	return all
+}
+
+// Rhythms says for each topic how often the group commits.
+func (g *Group) Rhythms() map[string]Rhythm {
+	all := make(map[string]Rhythm, len(g.offsets))
+	for name, t := range g.offsets {
+		all[name] = t.commits.rhythm()
+	}
+	return all
+}

@@ -20,6 +20,8 @@ type topicOffsets struct {
 	notes []note // indexed like low; may be shorter, or nil if no partition has a note
 	high  map[int32]*far
 	n     int
+
+	commits commitTimes
 }
 
 // A topicName is shared by the offsets of all groups for one topic.
@@ -113,6 +115,7 @@ func (t *topicOffsets) put(partition int32, c *committed, text []byte) {
 		}
 		k = t.add(partition)
 	}
+	t.commits.note(c.commitMs)
 	noted, held := k.noted, k.heldAfter(c.offset, c.commitMs)
 	*k = kept{offset: c.offset, commitMs: c.commitMs, at: c.at, leaderEpoch: c.leaderEpoch, there: true, heldSeconds: held}
 	if len(text) == 0 && c.metadata == "" && c.expireMs == -1 && c.topicID == t.id {

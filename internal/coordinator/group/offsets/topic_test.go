@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 	"testing"
+	"time"
 
 	"pgregory.net/rapid"
 
@@ -73,6 +74,23 @@ func TestARepeatedCommitIsNoMove(t *testing.T) {
 	} {
 		g.offsets.topic(&topicName{name: "t"}).put(3, &committed{offset: step.offset, commitMs: step.commitMs, expireMs: -1}, nil)
 		if got := g.Moves(); !slices.Equal(got, []Move{{"t", 3, step.offset, step.movedMs}}) {
+			t.Errorf("after %+v: %+v", step, got)
+		}
+	}
+}
+
+func TestARhythmHasTheLastTwoPausesBetweenCommits(t *testing.T) {
+	g := Group{offsets: table{}}
+	for i, step := range []struct {
+		commitMs int64
+		want     Rhythm
+	}{
+		{10_000, Rhythm{}}, {10_400, Rhythm{}}, {15_000, Rhythm{5 * time.Second, 5 * time.Second}},
+		{75_000, Rhythm{5 * time.Second, time.Minute}}, {20_000, Rhythm{5 * time.Second, time.Minute}},
+		{195_000, Rhythm{time.Minute, 2 * time.Minute}},
+	} {
+		g.offsets.topic(&topicName{name: "t"}).put(int32(i%2), &committed{commitMs: step.commitMs, expireMs: -1}, nil)
+		if got := g.Rhythms()["t"]; got != step.want {
 			t.Errorf("after %+v: %+v", step, got)
 		}
 	}

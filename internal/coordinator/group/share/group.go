@@ -168,9 +168,9 @@ func (g *Group) state() string {
 
 // A share group has no committed offsets.
 
-func (g *Group) Subscribed(string) bool                { return false }
-func (g *Group) Reads(core.Client, string, int32) bool { return false }
-func (g *Group) MayFetch(string, int32) int16          { return 0 }
+func (g *Group) Subscribed(string) bool       { return false }
+func (g *Group) Roster() core.Roster          { return core.Roster{} }
+func (g *Group) MayFetch(string, int32) int16 { return 0 }
 func (g *Group) MayCommit(time.Time, core.Committer) core.Permission {
 	return core.Permission{Code: kerr.GroupIDNotFound.Code}
 }

@@ -243,13 +243,33 @@ func (g *Group) ownedSince(m *member, topic string, partition int32) (epoch int3
 	return epoch, owned && consumed
 }
 
-func (g *Group) Reads(client core.Client, topic string, partition int32) bool {
-	for _, m := range g.members {
-		if _, owned := g.ownedSince(m, topic, partition); owned && m.ClientID == client.ID && m.ClientHost == client.Host {
-			return true
-		}
+// Roster gives a member the partitions of its active tasks. Some may not exist, since a task's topics can differ in size.
+func (g *Group) Roster() core.Roster {
+	r := core.Roster{Generation: g.Epoch, AssignedMs: g.assignedMs, Streams: true}
+	if g.topology == nil {
+		return r
 	}
-	return false
+	inputs := map[string][]string{}
+	for _, s := range g.topology.Subtopologies {
+		inputs[s.SubtopologyID] = topology.Inputs(s)
+		r.Topics = append(r.Topics, inputs[s.SubtopologyID]...)
+	}
+	for _, m := range g.members {
+		consumer := core.Consumer{
+			Client:       core.Client{ID: m.ClientID, Host: m.ClientHost},
+			PollInterval: time.Duration(m.RebalanceTimeoutMs) * time.Millisecond,
+		}
+		for _, tasks := range []topology.Tasks{m.assigned, m.revoking} {
+			for _, active := range tasks.Describe().ActiveTasks {
+				for _, topic := range inputs[active.SubtopologyID] {
+					owned := kmeta.ConsumerTopicPartitions{Topic: topic, Partitions: active.Partitions}
+					consumer.Partitions = append(consumer.Partitions, owned)
+				}
+			}
+		}
+		r.Members = append(r.Members, consumer)
+	}
+	return r
 }
 
 func (g *Group) MayCommit(_ time.Time, by core.Committer) core.Permission {

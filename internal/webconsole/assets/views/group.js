@@ -4,11 +4,12 @@ import { request, useApi } from '../lib/api.js';
 import { Chart, countSteps } from '../lib/chart.js';
 import { count, plural, time } from '../lib/format.js';
 import { ask } from '../lib/forms.js';
-import { groupPath, navigate, partitionPath, topicPath } from '../lib/router.js';
+import { groupPath, navigate, partitionPath } from '../lib/router.js';
 import { badge, bar, card, code, heading, html, link, loaded, muted, notice, pageOf, pager, stats, table, tabs } from '../lib/widgets.js';
 import { redriveButton } from './deadletters.js';
 import { lagInTime, stateBadge, stuckBadge, totalLag, waitAndAge } from './groups.js';
 import { Reset } from './reset.js';
+import { retries, WaitingLetters } from './sharegroup.js';
 import { Stuck } from './stuck.js';
 import { countsOffsets } from './topics.js';
 
@@ -18,21 +19,28 @@ const samplesMax = 300;
 
 const atMost = () => [muted(countsOffsets('at most')), ' '];
 
+/** @param {Api.Lag} l */
+const committedCell = (l) => l.committed < 0 ? muted('none') : [
+  l.committed < l.logStartOffset && badge('deleted', 'bad'), l.beyondEnd && badge('beyond the end', 'bad'), count(l.committed),
+];
+
 /** @param {Api.Group} group */
-function Lag({ offsets, members, lagRecords, lagHistory = [], type, uncommittedPartitions, uncommittedRecords }) {
+function Lag({ offsets, stuck = [], members, lagRecords, lagHistory = [], type, uncommittedPartitions, uncommittedRecords }) {
   const [points, setPoints] = useState(() => lagHistory.map((p) => [Date.now() - p.ageMs, p.records]));
   useEffect(() => setPoints((old) => [...old.slice(-samplesMax), [Date.now(), lagRecords]]), [offsets]);
-  const largest = offsets.reduce((most, l) => Math.max(most, l.records), 0);
+  /** @type {Api.Lag[]} */
+  const partitions = [...stuck.filter((s) => s.committed < 0).map((s) => ({ ...s, ...s.unread })), ...offsets];
+  const largest = partitions.reduce((most, l) => Math.max(most, l.records), 0);
   /** @param {Api.Lag} l */
   const owners = (l) => members.filter((m) => Object.hasOwn(m.assignment, l.topic) && m.assignment[l.topic]?.includes(l.partition)).map((m) => m.clientId || m.id).join(', ');
   const held = uncommittedRecords < 0 ? '' : `, which hold ${plural(uncommittedRecords, 'record')}`;
   return [
     uncommittedPartitions > 0 && notice(`The group has committed no offset for ${plural(uncommittedPartitions, 'assigned partition')}${held}.`),
-    card('Lag by partition', table('Lag by partition', offsets, [
+    card('Lag by partition', table('Lag by partition', partitions, [
       ['Partition', (l) => link(partitionPath(l.topic, l.partition), `${l.topic}-${l.partition}`), 'name', (l) => `${l.topic}-${l.partition}`],
       ['Lag in records', (l) => [!l.exact && atMost(), count(l.records), bar(l.records, largest, 'warn')], 'num', (l) => l.records],
       ['Lag in time', (l) => waitAndAge(l.waitSeconds ?? l.seconds, l.seconds), 'num', (l) => l.waitSeconds ?? l.seconds],
-      [type === 'share' ? 'Start offset' : 'Committed', (l) => [l.committed >= 0 && l.committed < l.logStartOffset && badge('deleted', 'bad'), l.beyondEnd && badge('beyond the end', 'bad'), count(l.committed)], 'num', (l) => l.committed],
+      [type === 'share' ? 'Start offset' : 'Committed', committedCell, 'num', (l) => l.committed],
       ['Last stable offset', (l) => count(l.lastStableOffset), 'num minor', (l) => l.lastStableOffset], ['Assigned to', (l) => owners(l) || muted('–'), '', owners],
     ], { none: 'The group has no committed offsets.', paged: true })),
     card('Total lag', h(Chart, { label: 'Total lag in records over time', series: ['Records'], points, steps: countSteps, format: count }), muted('The last minutes')),
@@ -73,9 +81,9 @@ export function Group({ id, tab }) {
       State: [stateBadge(g), stuckBadge(g)], Type: g.type, Members: count(g.memberCount),
       'Lag in records': [g.lagComplete && g.offsets.some((l) => !l.exact) && atMost(), totalLag(g)],
       'Lag in time': lagInTime(g), Coordinator: `Broker ${g.coordinator}`,
-      ...(g.deadLetterTopic && { 'Dead letters': link(topicPath(g.deadLetterTopic), g.deadLetterTopic) }),
+      ...(g.deadLetterTopic && { 'Dead letters': h(WaitingLetters, { id, topic: g.deadLetterTopic }) }),
     }),
-    h(Stuck, g),
+    h(Stuck, g), retries(g),
     tabs((rest) => groupPath(id, rest), tab, [
       ['', 'Lag', () => h(Lag, g)], ['members', 'Members', () => memberCard(g)], ['history', 'History', () => h(History, g)], ['reset', 'Reset offsets', () => h(Reset, g), g.allowed.includes('Read')],
     ]),

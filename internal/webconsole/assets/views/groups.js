@@ -19,7 +19,7 @@ export const stuckBadge = (g) => Boolean(g?.stuckPartitions) && badge('Stuck', '
 export function totalLag(g) {
   if (g.lagComplete) return count(g.lagRecords);
   if (g.lagRecords > 0) return `at least ${count(g.lagRecords)}`;
-  return g.uncommittedPartitions > 0 ? 'no committed offsets' : 'unknown';
+  return g.uncommittedPartitions > 0 ? 'no commits' : 'unknown';
 }
 
 /** Retention and its findings go by the timestamp, so a record that was old when it arrived gets both ages. @param {number} waited @param {number} age */

@@ -58,6 +58,8 @@ const kinds = {
   logins_failing: ['A client cannot log in'],
   denied: ['A client keeps being denied'],
   throttled: ['A quota holds an application back'],
+  group_stuck: ['A group is stuck'],
+  dead_letters_waiting: ['Dead letters wait'],
 };
 
 /**
