@@ -12,7 +12,7 @@ export function WaitingLetters({ id, topic }) {
   /** @type {Resource<Api.WaitingLetters>} */
   const { data, error } = useApi(groupPath(id, '/dead-letters'));
   const number = data && !error ? [!data.exact && [muted('at most'), ' '], count(data.count)] : unknown;
-  return html`${number}<small>waiting in ${link(topicPath(topic), topic)}</small>`;
+  return html`${number}<small>${link(topicPath(topic), `waiting in ${topic}`)}</small>`;
 }
 
 /** @param {Api.Config[]} configs @param {string} key */
