@@ -13,6 +13,7 @@ type kind string
 // These kinds of finding are wrong in any release.
 const (
 	guardFired   kind = "guard"
+	falseAlarm   kind = "false alarm"
 	nodeExited   kind = "exit"
 	unfinished   kind = "unfinished"
 	wrongRecords kind = "wrong records"

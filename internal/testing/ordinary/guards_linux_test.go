@@ -81,16 +81,22 @@ type evidence struct {
 }
 
 // judgeGuards notes the guards that have fired since the last call. During an upgrade, it judges only the binary under test.
+// All applications of the suite are healthy, so it also notes any finding about one.
 func (r *run) judgeGuards() (unexplained int) {
 	// The counters come first, so that the log has the line of each counted firing. A scrape can take a second.
-	counts := make([]map[guard.Guard]int, len(r.all))
+	series := make([]map[string]float64, len(r.all))
 	var scrapes sync.WaitGroup
 	for i, n := range r.all {
-		scrapes.Go(func() { counts[i] = r.countGuards(n) })
+		scrapes.Go(func() { series[i] = r.scrapeIfUp(n) })
 	}
 	scrapes.Wait()
 	for i, n := range r.all {
-		for _, f := range r.newFirings(n, counts[i]) {
+		for name := range series[i] {
+			if strings.HasPrefix(name, "quire_application_finding{") {
+				r.note(finding{Kind: falseAlarm, Subject: name, Amount: 1, Detail: n.name()})
+			}
+		}
+		for _, f := range r.newFirings(n, countGuards(series[i])) {
 			if n.binary == r.order.Nodes && !r.excused.covers(f) && !slices.Contains(r.excusedFromNow, f.Guard) {
 				r.note(finding{Kind: guardFired, Subject: string(f.Guard), Amount: 1, Detail: n.name() + ": " + f.Line})
 				unexplained++
@@ -121,8 +127,8 @@ func (r *run) newFirings(n *node, counts map[guard.Guard]int) []guard.Firing {
 // scraper is the name of the client that reads the metrics.
 const scraper = "scrapes"
 
-// countGuards returns nil for a node that is down, or has not finished its start.
-func (r *run) countGuards(n *node) map[guard.Guard]int {
+// scrapeIfUp returns nil for a node that is down, or has not finished its start.
+func (r *run) scrapeIfUp(n *node) map[string]float64 {
 	if n.process == nil || n.process.Exited() {
 		return nil
 	}
@@ -131,6 +137,10 @@ func (r *run) countGuards(n *node) map[guard.Guard]int {
 		r.clients[scraper].Fail(err.Error())
 		return nil
 	}
+	return series
+}
+
+func countGuards(series map[string]float64) map[guard.Guard]int {
 	counts := map[guard.Guard]int{}
 	for _, d := range guard.List {
 		count, ok := series[fmt.Sprintf("quire_guard_actions_total{guard=%q}", d.Guard)]

@@ -8,6 +8,7 @@ import { groupPath, navigate, partitionPath } from '../lib/router.js';
 import { badge, bar, card, code, heading, html, link, loaded, muted, notice, pageOf, pager, stats, table, tabs } from '../lib/widgets.js';
 import { redriveButton } from './deadletters.js';
 import { lagInTime, stateBadge, stuckBadge, totalLag, waitAndAge } from './groups.js';
+import { troubleCard, useTroubles } from './overview.js';
 import { Reset } from './reset.js';
 import { retries, WaitingLetters } from './sharegroup.js';
 import { Stuck } from './stuck.js';
@@ -63,6 +64,12 @@ function History({ id }) {
   ], { none: 'The brokers remember no event of this group.' }), pager(events.length)]));
 }
 
+/** The page shows the group's other troubles in their own places. @param {{id: string}} props */
+function HeldBack({ id }) {
+  const findings = useTroubles(groupPath(id, '/troubles'))?.findings ?? [];
+  return troubleCard({ findings: findings.filter((f) => f.kind === 'throttled') });
+}
+
 /** @param {string} id */
 const deleteButton = (id) => ask('Delete group', {
   title: `Delete ${id}?`, confirm: 'Delete', danger: true,
@@ -83,7 +90,7 @@ export function Group({ id, tab }) {
       'Lag in time': lagInTime(g), Coordinator: `Broker ${g.coordinator}`,
       ...(g.deadLetterTopic && { 'Dead letters': h(WaitingLetters, { id, topic: g.deadLetterTopic }) }),
     }),
-    h(Stuck, g), retries(g),
+    h(Stuck, g), g.memberCount > 0 && g.lagRecords > 0 && h(HeldBack, { id }), retries(g),
     tabs((rest) => groupPath(id, rest), tab, [
       ['', 'Lag', () => h(Lag, g)], ['members', 'Members', () => memberCard(g)], ['history', 'History', () => h(History, g)], ['reset', 'Reset offsets', () => h(Reset, g), g.allowed.includes('Read')],
     ]),
