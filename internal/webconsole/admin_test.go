@@ -44,9 +44,9 @@ func TestConfigsTakeUnitsAndShowWhatTheyDelete(t *testing.T) {
 	fill(t, client, "t", 1, 96*time.Hour, "a")
 	fill(t, client, "t", 1, 0, "b")
 	for change, want := range map[string]string{
-		`{"retention.ms":"3d"}`:                          `{"partitions":1,"segments":1,"offsets":3,`,
-		`{"retention.ms":"3d","retention.exact":"true"}`: `{"partitions":2,"segments":1,"offsets":4,`,
-		`{"retention.ms":"5d"}`:                          `"offsets":0,"bytes":0,"configs":[{"key":"retention.ms","value":"432000000","meaning":"5d","source":"DYNAMIC_TOPIC_CONFIG"}],"canDelete":true`,
+		`{"retention.ms":"3d"}`:                          `"offsets":4}`,
+		`{"retention.ms":"3d","retention.exact":"true"}`: `"offsets":4}`,
+		`{"retention.ms":"5d"}`:                          `"meaning":"5d","source":"DYNAMIC_TOPIC_CONFIG"}],"canDelete":true,"offsets":0`,
 		`{"retention.ms":null}`:                          `"meaning":"7d","source":"DEFAULT_CONFIG"}],"canDelete":true`,
 		`{"retention.ms":"unlimited"}`:                   `"canDelete":false`,
 		`{"cleanup.policy":"compact"}`:                   `"canDelete":true`,
@@ -61,7 +61,7 @@ func TestConfigsTakeUnitsAndShowWhatTheyDelete(t *testing.T) {
 
 	c.want(`PATCH /topics/t/configs {"retention.ms":"3d","retention.hold.groups":"g","retention.hold.max.bytes":"10GiB"}`, 200, "")
 	c.await("GET /topics/t/configs", 200, `{"key":"retention.ms","value":"259200000","meaning":"3d"`)
-	c.want(`POST /topics/t/configs/preview {"retention.hold.groups":null}`, 200, `"offsets":3,`)
+	c.want(`POST /topics/t/configs/preview {"retention.hold.groups":null}`, 200, `"offsets":4}`)
 	c.want("GET /topics/t/configs", 200, `{"key":"retention.exact","value":"false"`)
 }
 
@@ -97,12 +97,12 @@ func TestDeleteRecordsAndEraseOnEveryBroker(t *testing.T) {
 
 	c.want(`POST /topics/t/erasures/count {"key":""}`, 400, "give a key")
 	c.want("POST /topics/t/erasures/report {}", 404, "no key was erased")
-	c.await(`POST /topics/t/erasures/count {"key":"aw=="}`, 200, `{"records":5,"partitions":[0,1,2]}`)
+	c.await(`POST /topics/t/erasures/count {"key":"aw=="}`, 200, `{"records":5,"partitions":[0,1,2],`)
 	c.want(`POST /topics/t/erasures {"key":"aw==","tombstones":[3]}`, 400, "from 0 to 2")
 	c.want("GET /topics/t/erasures", 200, `"erasures":[]`)
 	c.want(`POST /topics/t/erasures {"key":"aw==","tombstones":[0,2]}`, 200, `"id"`)
 	c.await("POST /topics/t/erasures/report {}", 200, `"erased":true`)
-	c.await(`POST /topics/t/erasures/count {"key":"aw=="}`, 200, `{"records":2,"partitions":[0,2]}`)
+	c.await(`POST /topics/t/erasures/count {"key":"aw=="}`, 200, `{"records":2,"partitions":[0,2],`)
 	c.want("GET /topics/t/partitions/2/records/4", 200, `"key":"aw==","value":null`)
 	c.want(`POST /topics/t/erasures/count {"key":"b3RoZXI="}`, 200, `"records":3`)
 

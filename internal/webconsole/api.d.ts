@@ -76,11 +76,15 @@ declare namespace Api {
   interface PartitionRow { partition: number; leader: number; replicas: number[]; isr: number[]; logStartOffset: number; highWatermark: number; bytes: number; remoteBytes?: number; silent?: number[] }
   interface Config { key: string; value: string | null; meaning?: string; source: string; doc?: string; synonyms?: Config[] }
   /** The numbers are what the leaders' next retention check would delete only because of the change. */
-  interface ConfigPreview extends Gaps { configs: Config[]; canDelete: boolean; warnings?: string[]; partitions: number; segments: number; offsets: number; bytes: number }
+  interface ConfigPreview { configs: Config[]; canDelete: boolean; warnings?: string[]; offsets: number }
+  /** The plan of a change. */
+  interface Proposal<Details> { id: string; lines?: { text: string; tone?: 'warn' | 'bad' }[]; obstacle?: string; body?: unknown; details: Details }
+  interface Cut { partition: number; startOffset: number; newStartOffset: number; endOffset: number; deleted: number; kept: number }
+  interface Trim { topic: string; partitions: Cut[] }
   interface Offsets extends Gaps { partitions: { partition: number; earliest: number; latest: number; atTime: number }[] }
   interface Erasure { id: string; time: number; keys: number }
   interface KeyForm { key: string; partitions: number[]; keySchema?: string }
-  interface KeyCount extends Gaps { records: number; partitions: number[]; keySchema?: string; forms?: KeyForm[] }
+  interface KeyCount extends Gaps { records: number; partitions: number[]; keySchema?: string; forms?: KeyForm[]; plan: Proposal<undefined> }
   interface EraseReport { erased: boolean; unreached?: string[]; copies: { partition: number | null; broker: number; place: string; records: number | null; problem?: string }[] }
   interface Commits extends Gaps { groups: { group: string; partition: number; offset: number }[] }
 
@@ -144,10 +148,12 @@ declare namespace Api {
   /** records and copies count dead letters by the original topic. ends has an offset for each partition of the dead-letter topic. */
   interface Redrive {
     records: Record<string, number>; gone: number; firstGone: string[]; copies: Record<string, number>; sent: number;
-    leftOut: LeftOut[]; held: number; ends: Record<string, number>; unfinished?: boolean;
+    leftOut: LeftOut[]; letters: number; held: number; ends: Record<string, number>; unfinished?: boolean;
   }
   interface LeftOut { reason: string; count: number; first: string[]; cause: string; held: boolean }
   interface Placement { murmur2: number; crc32: number; partitions: number[]; partitioner: string; note?: string }
   interface RedrivePlan extends Gaps, Redrive { otherGroups: string[] }
+  interface GroupMove { topic: string; partition: number; committed: number; changes: boolean; skips: number; repeats: number; obstacle?: string }
+  interface Reset { moves: GroupMove[] }
   interface OffsetChange { topic: string; partition: number; current: number; offset: number }
 }

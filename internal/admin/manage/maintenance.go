@@ -17,7 +17,7 @@ func Maintenance(id int32) Operation {
 	running := func(r *admin.ClusterReport) bool { return slices.Contains(r.Operations.Maintenance, id) }
 	return Operation{
 		Name: fmt.Sprint("the maintenance of node ", id), Question: fmt.Sprintf("Put node %d into maintenance?", id),
-		Query:   url.Values{"maintenance": {fmt.Sprint(id)}},
+		Node: id, Query: url.Values{"maintenance": {fmt.Sprint(id)}},
 		Running: running, Needed: func(*admin.ClusterReport) bool { return true },
 		Start: func(*admin.ClusterReport) ([]StateChange, error) { return []StateChange{BeginMaintenance(id)}, nil },
 		Cancel: func(r *admin.ClusterReport) ([]StateChange, error) {

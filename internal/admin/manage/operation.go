@@ -22,6 +22,7 @@ type Operation struct {
 	Question string  // asks the operator for confirmation
 	Topic    string  // the topic that the operation changes, if any
 	Brokers  []int32 // the brokers that the operation removes
+	Node     int32   // the node of a maintenance
 	// Query asks /cluster for a report as if the operation had been started.
 	Query url.Values
 	// Running reports whether the operation is under way.

@@ -132,7 +132,7 @@ func (p *planner) query(ctx context.Context, path string, query url.Values, into
 	} else if !isQuire {
 		return errNotQuire
 	}
-	body, status, err := p.admin.QueryAdmin(ctx, path, query)
+	body, status, err := p.prober.QueryAdmin(ctx, path, query)
 	if err != nil {
 		return err
 	}

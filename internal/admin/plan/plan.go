@@ -2,12 +2,9 @@ package plan
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
-	"errors"
 	"fmt"
+	"net/url"
 	"slices"
-	"strconv"
 
 	"github.com/quire-log/quire/internal/admin/declared"
 	"github.com/quire-log/quire/internal/base/deadline"
@@ -23,11 +20,19 @@ type Cluster struct {
 	Registry func(context.Context) (*serde.Registry, error)
 	// AsSuperUser means that the caller is known to be one, so that no change of ACLs can lock it out.
 	AsSuperUser bool
+	// Prober takes the place of Admin for what is no request of Kafka's protocol. It is for an Admin without connections.
+	Prober Prober
+}
+
+// A Prober has the methods of client.Admin that need its connections.
+type Prober interface {
+	QueryAdmin(ctx context.Context, path string, query url.Values) (body []byte, status int, _ error)
+	SilentBrokers(ctx context.Context, ids []int32) []int32
 }
 
 // A Plan is the difference between a cluster and what is declared.
 type Plan struct {
-	// ID is the same for two plans that make the same changes to the same cluster, and delete about as many records.
+	// ID is that of the Preview for a review that may take hours, so that the records to delete may double.
 	ID      string    `json:"id"`
 	Changes []*Change `json:"changes"`
 	// Notes are about what stays as it is, or could not be checked.
@@ -35,9 +40,10 @@ type Plan struct {
 	// Differs is true if there are changes, or a difference that only a note can name.
 	Differs bool `json:"differs"`
 
-	cluster Cluster
-	want    *declared.Set
-	work    work
+	cluster   Cluster
+	clusterID string
+	want      *declared.Set
+	work      work
 	// unready has what only Apply needs, such as the password of a new user.
 	unready []error
 }
@@ -62,7 +68,8 @@ type Change struct {
 	Deletions    []Deletion    `json:"deletions,omitempty"`
 	Consequences []string      `json:"consequences,omitempty"`
 
-	// identity tells the thing, or the new content, from another that looks the same in a plan.
+	// topicID and identity tell the thing, or the new content, from another that looks the same in a plan.
+	topicID  [16]byte
 	identity string
 }
 
@@ -89,7 +96,7 @@ type Right struct {
 
 // A Deletion names records of a topic that go because of a change, at once or later.
 type Deletion struct {
-	// Topic is "" for any topics that the caller may not describe.
+	// Topic is "" for any topics that the caller may not describe, or for any of the SilentBroker.
 	Topic string `json:"topic"`
 	// Which completes "the records", as in "that are older than 1d". It is "" for all.
 	Which string `json:"which"`
@@ -97,11 +104,26 @@ type Deletion struct {
 	Records *int64 `json:"records"`
 	// Estimated means that Records follows from sizes, so that there may be more.
 	Estimated bool `json:"estimated,omitempty"`
+	// SilentBroker, if not nil, has not told its defaults, and they decide which records go.
+	SilentBroker *int32 `json:"silentBroker,omitempty"`
 }
 
 // DeletesRecords reports whether any change has a Deletion.
 func (p *Plan) DeletesRecords() bool {
 	return slices.ContainsFunc(p.Changes, func(c *Change) bool { return len(c.Deletions) > 0 })
+}
+
+// Records returns how many records the plan deletes at most, or -1 if that is not known.
+func (p *Plan) Records() (sum int64) {
+	for _, c := range p.Changes {
+		for _, d := range c.Deletions {
+			if d.Records == nil {
+				return -1
+			}
+			sum += *d.Records
+		}
+	}
+	return sum
 }
 
 // A planner makes one plan.
@@ -139,7 +161,7 @@ func (p *planner) make(ctx context.Context) (*Plan, error) {
 		p.compareSettings, p.compareTopics, p.compareSchemas, p.compareUsers, p.compareQuotas, p.compareGroups,
 	}
 	if !p.onlyCompares {
-		comparisons = append(comparisons, p.checkStandby, p.validate, p.checkAccess, p.noteDemands, p.identify)
+		comparisons = append(comparisons, p.checkStandby, p.validate, p.checkAccess, p.noteDemands, p.noteSilent, p.identify)
 	}
 	for _, compare := range comparisons {
 		if err := compare(ctx); err != nil {
@@ -182,47 +204,57 @@ func (c *Change) causef(format string, args ...any) {
 	c.Consequences = append(c.Consequences, fmt.Sprintf(format, args...))
 }
 
-// identify hashes only the number of digits of a count, because records age while a person reads the plan. It leaves out the new
-// credentials of existing users, which no reviewer without the passwords can see.
 func (p *planner) identify(ctx context.Context) error {
-	var text []byte
 	if p.admin != nil {
 		cluster, err := p.describeCluster(ctx)
 		if err != nil {
 			return err
 		}
-		text = []byte(cluster.ClusterID)
+		p.clusterID = cluster.ClusterID
 	}
+	reviewed := p.Preview()
+	reviewed.lenient()
+	p.ID = reviewed.ID
+	return nil
+}
+
+// Preview has what follows from the changes, but not the changes themselves.
+// Its terms leave out the new credentials of existing users, which no reviewer without the passwords can see.
+func (p *Plan) Preview() *Preview {
+	preview := &Preview{}
+	preview.Same(p.clusterID)
+	var records, losingTopics, unknowns int64
 	for _, c := range p.Changes {
 		reviewed := *c
 		if c.Kind == declared.UserKind && c.Action == Update {
 			reviewed.Values = slices.DeleteFunc(slices.Clone(c.Values), func(v Value) bool { return v.Old != nil })
-			if len(reviewed.lines()) == 0 {
-				continue
-			}
 		}
-		text = fmt.Appendf(text, "%q %q %q %q", c.Action, c.ref(), c.identity, reviewed.lines())
+		if lines := reviewed.lines(); len(lines) > 0 || c.Kind != declared.UserKind || c.Action != Update {
+			preview.Of(c.topicID)
+			preview.Same(c.Action, c.ref().String(), c.identity, lines)
+		}
 		for _, d := range c.Deletions {
-			digits := 0
-			if d.Records != nil && *d.Records > 0 {
-				digits = len(strconv.FormatInt(*d.Records, 10))
+			if d.SilentBroker == nil {
+				preview.Same(d.Topic, d.Which)
 			}
-			text = fmt.Appendf(text, "%q %q %d", d.Topic, d.Which, digits)
+			if preview.Sayf(Loss, "%v", d); d.Records == nil {
+				unknowns++
+			} else if *d.Records > 0 {
+				records, losingTopics = records+*d.Records, losingTopics+1
+			}
+		}
+		for _, consequence := range c.Consequences {
+			preview.Sayf(Warning, "%s", consequence)
 		}
 	}
-	sum := sha256.Sum256(text)
-	p.ID = hex.EncodeToString(sum[:6])
-	return nil
-}
-
-// ErrStale means that a plan no longer says what would happen.
-var ErrStale = errors.New("the cluster has changed since the plan was made; nothing was changed, so run the command again for a new plan")
-
-// Recheck returns ErrStale unless a new plan is the same. It follows each wait between Make and Apply.
-func (p *Plan) Recheck(ctx context.Context) error {
-	again, err := Make(ctx, p.cluster, p.want)
-	if err == nil && again.ID != p.ID {
-		return ErrStale
+	for _, note := range p.Notes {
+		preview.Sayf(Plain, "%s", note)
 	}
-	return err
+	preview.About(records)
+	preview.About(losingTopics)
+	preview.AtMost(unknowns)
+	return preview
 }
+
+// Again makes the plan anew. It follows each wait between Make and Apply.
+func (p *Plan) Again(ctx context.Context) (*Plan, error) { return Make(ctx, p.cluster, p.want) }

@@ -23,7 +23,10 @@ const resourcesMax = 2000
 
 // A reader reads the state of a cluster for one plan or export, and asks for no part of it twice.
 type reader struct {
-	admin *client.Admin
+	admin  *client.Admin
+	prober Prober
+	// silent has the brokers that are down or have not answered, once answeringBrokers has run.
+	silent []int32
 
 	description lazily[*kmsg.DescribeClusterResponse]
 	brokers     lazily[[]configs]
@@ -32,7 +35,12 @@ type reader struct {
 	moving      lazily[map[client.TopicPartition]int]
 }
 
-func newReader(c Cluster) *reader { return &reader{admin: c.Admin} }
+func newReader(c Cluster) *reader {
+	if c.Prober == nil {
+		c.Prober = c.Admin
+	}
+	return &reader{admin: c.Admin, prober: c.Prober}
+}
 
 type lazily[T any] struct {
 	isRead bool
@@ -51,7 +59,7 @@ func (l *lazily[T]) get(read func() (T, error)) (T, error) {
 func (r *reader) describeCluster(ctx context.Context) (*kmsg.DescribeClusterResponse, error) {
 	return r.description.get(func() (*kmsg.DescribeClusterResponse, error) {
 		req := kmsg.NewPtrDescribeClusterRequest()
-		req.IncludeClusterAuthorizedOperations = true
+		req.IncludeClusterAuthorizedOperations, req.IncludeFencedBrokers = true, true
 		resp, err := client.Call[*kmsg.DescribeClusterResponse](ctx, r.admin, "describeCluster", req)
 		if err != nil {
 			return nil, err
@@ -66,7 +74,7 @@ func allows(operations int32, op kmsg.ACLOperation) bool { return operations&(1<
 // isQuire relies on Apache Kafka closing the connection for a request that it does not know.
 func (r *reader) isQuire(ctx context.Context) (bool, error) {
 	return r.quire.get(func() (bool, error) {
-		_, _, err := r.admin.QueryAdmin(ctx, "/explain/acl", url.Values{})
+		_, _, err := r.prober.QueryAdmin(ctx, "/explain/acl", url.Values{})
 		if errors.Is(err, io.EOF) || oserror.Reset(err) {
 			return false, nil
 		}
@@ -216,12 +224,17 @@ func (r *reader) answeringBrokers(ctx context.Context) (ids []int32, _ error) {
 	if err != nil {
 		return nil, err
 	}
+	var fenced []int32
 	for _, b := range cluster.Brokers {
-		ids = append(ids, b.NodeID)
+		if b.IsFenced {
+			fenced = append(fenced, b.NodeID)
+		} else {
+			ids = append(ids, b.NodeID)
+		}
 	}
 	slices.Sort(ids)
-	silent := r.admin.SilentBrokers(ctx, ids)
-	return slices.DeleteFunc(ids, func(id int32) bool { return slices.Contains(silent, id) }), nil
+	r.silent = slices.Sorted(slices.Values(append(fenced, r.prober.SilentBrokers(ctx, ids)...)))
+	return slices.DeleteFunc(ids, func(id int32) bool { return slices.Contains(r.silent, id) }), nil
 }
 
 // brokerConfigs describes each broker that answers, with synonyms. There is at least one.

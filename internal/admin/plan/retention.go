@@ -25,10 +25,9 @@ const (
 )
 
 // retentionKeys are the topic configs for which manage.CanDelete can be true.
-var retentionKeys = []string{
-	policyKey, ageKey, sizeKey, lagKey, tieredKey, dropTierKey,
-	exactKey, "retention.hold.groups", "retention.hold.max.ms", "retention.hold.max.bytes",
-}
+var retentionKeys = append([]string{policyKey, ageKey, sizeKey, lagKey, tieredKey, dropTierKey, exactKey}, holdKeys...)
+
+var holdKeys = []string{"retention.hold.groups", "retention.hold.max.ms", "retention.hold.max.bytes"}
 
 // diskKey is the one broker config that deletes records without a topic config of its own.
 const diskKey = "retention.disk.percent"
@@ -56,6 +55,8 @@ type inheritance struct {
 	was, will map[string]*string
 	// diskPercent is the new value of diskKey, if that deletes more than the old one.
 	diskPercent string
+	// isGuess is for a broker that has not answered. What another has described as a topic's inherited values need not apply there.
+	isGuess bool
 }
 
 // inheritancesOfBrokers returns at least one.
@@ -99,8 +100,7 @@ type retention struct {
 // retentionOf returns that on the first broker on which the topic loses records, if there is one.
 func (p *planner) retentionOf(ctx context.Context, t topic, changes declared.Configs) (r retention, err error) {
 	brokers := []inheritance{{}}
-	resets := func(key string) bool { value, isChanged := changes[key]; return isChanged && value == nil }
-	if concernRetention(p.work.settings) || slices.ContainsFunc(retentionKeys, resets) {
+	if p.dependsOnDefaults(changes) {
 		brokers, err = p.inheritancesOfBrokers(ctx)
 	}
 	for _, broker := range brokers {
@@ -111,12 +111,18 @@ func (p *planner) retentionOf(ctx context.Context, t topic, changes declared.Con
 	return r, err
 }
 
+// dependsOnDefaults reports whether a topic with these changes may inherit other values of its retentionKeys than it has now.
+func (p *planner) dependsOnDefaults(changes declared.Configs) bool {
+	resets := func(key string) bool { value, isChanged := changes[key]; return isChanged && value == nil }
+	return concernRetention(p.work.settings) || slices.ContainsFunc(retentionKeys, resets)
+}
+
 func (i inheritance) retentionOf(t topic, changes declared.Configs) retention {
 	r := retention{before: map[string]*string{}, after: map[string]*string{}, differs: map[string]bool{}, diskPercent: i.diskPercent}
 	own := t.configs.own()
 	for _, key := range retentionKeys {
 		value, isChanged := changes[key]
-		if r.before[key] = t.configs.effective(key); own[key] == nil && i.changes(key) {
+		if r.before[key] = t.configs.effective(key); own[key] == nil && (i.changes(key) || i.isGuess) {
 			r.before[key] = i.was[key]
 		}
 		switch inherits := value == nil && (isChanged || own[key] == nil); {
@@ -160,7 +166,11 @@ func (p *planner) settingsCanDelete(ctx context.Context) bool {
 		return false
 	}
 	brokers, err := p.inheritancesOfBrokers(ctx) // comparing the topics reports the error
-	return err != nil || slices.ContainsFunc(brokers, func(i inheritance) bool {
+	worst, needed, failure := p.worstInheritance(ctx)
+	if needed {
+		brokers = append(slices.Clip(brokers), worst)
+	}
+	return err != nil || failure != nil || slices.ContainsFunc(brokers, func(i inheritance) bool {
 		return i.was == nil || i.diskPercent != "" || slices.ContainsFunc(retentionKeys, func(key string) bool {
 			return i.changes(key) && i.was[key] != nil && manage.CanDelete(key, &manage.Setting{Value: *i.was[key], Own: true}, i.will[key])
 		})
@@ -179,8 +189,8 @@ func (p *planner) changedDefaults(ctx context.Context) (declared.Configs, error)
 }
 
 func (p *planner) noteHiddenLoss() {
-	if c := p.changed[theCluster]; len(c.Deletions) == 0 {
-		c.Deletions = []Deletion{{}}
+	if c := p.changed[theCluster]; !slices.Contains(c.Deletions, Deletion{}) {
+		c.Deletions = append(c.Deletions, Deletion{})
 	}
 }
 
@@ -216,7 +226,7 @@ func (r retention) loss(t topic, c *Change) *loss {
 		l.which = append(l.which, fmt.Sprintf(which, declared.WithUnit(key, *r.after[key])))
 		return &n
 	}
-	keptLonger := gains("delete") || isRisk(exactKey, "retention.hold.groups", "retention.hold.max.ms", "retention.hold.max.bytes")
+	keptLonger := gains("delete") || isRisk(exactKey) || isRisk(holdKeys...)
 	if keptLonger || isRisk(ageKey) {
 		l.age = limit(ageKey, "that are older than %s")
 	}

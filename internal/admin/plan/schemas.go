@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -16,6 +17,7 @@ import (
 	"github.com/quire-log/quire/internal/admin/declared"
 	"github.com/quire-log/quire/internal/admin/manage"
 	"github.com/quire-log/quire/internal/base/deadline"
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/schemaregistry"
 	"github.com/quire-log/quire/internal/security/acl"
 )
@@ -407,4 +409,23 @@ func (s *schemaPlanner) checkRights(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// SchemaDeletion is the plan to delete some versions of a subject. validating has the topics that check their records by it.
+// A registry numbers versions in ascending order, so a version that was registered later exceeds the highest.
+func SchemaDeletion(subject string, versions []int, validating []string) *Preview {
+	p := &Preview{}
+	p.Same(subject)
+	p.AtMost(int64(slices.Max(append([]int{0}, versions...))))
+	p.AtMost(int64(len(versions)))
+	p.AtMost(int64(len(validating)))
+	var numbers []string
+	for _, version := range versions {
+		numbers = append(numbers, strconv.Itoa(version))
+	}
+	p.Sayf(Plain, "This deletes %s of %s: %s.", units.Count(int64(len(versions)), "version"), subject, units.Some(numbers))
+	if len(validating) > 0 {
+		p.Sayf(Loss, "Validation will then refuse new records of the deleted versions in topic %s.", strings.Join(validating, ", "))
+	}
+	return p
 }

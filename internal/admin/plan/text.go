@@ -66,6 +66,10 @@ func (v Value) side(value *string) string {
 
 // String is a sentence.
 func (d Deletion) String() string {
+	if d.SilentBroker != nil {
+		const format = "Broker %d does not answer, so its own defaults are not known. They can delete any records of %s."
+		return fmt.Sprintf(format, *d.SilentBroker, cmp.Or(d.Topic, "the topics that it holds"))
+	}
 	what := "all records of " + d.Topic
 	if d.Topic == "" {
 		return "This can delete records of any topics that you may not describe."

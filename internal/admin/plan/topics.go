@@ -174,7 +174,7 @@ func (p *planner) deleteTopic(ctx context.Context, t topic) (*loss, error) {
 		p.problemf(topicRef(t.name), "the cluster deletes no topic, because delete.topic.enable is false")
 	}
 	c := p.change(Delete, topicRef(t.name))
-	c.identity = string(t.TopicID[:])
+	c.topicID = t.TopicID
 	p.work.oldTopics = append(p.work.oldTopics, t)
 	return &loss{topic: t, change: c, all: true}, nil
 }
@@ -197,7 +197,7 @@ func (p *planner) updateTopic(ctx context.Context, t topic, want declared.Topic,
 	}
 	c := p.changed[ref]
 	if c != nil {
-		c.identity = string(t.TopicID[:])
+		c.topicID = t.TopicID
 	}
 	if p.onlyCompares || (len(changes) == 0 && len(p.work.settings) == 0) {
 		return nil, nil
@@ -215,7 +215,7 @@ func (p *planner) updateTopic(ctx context.Context, t topic, want declared.Topic,
 		}
 	}
 	if len(changes) == 0 {
-		return r.loss(t, p.changed[theCluster]), nil
+		return r.loss(t, p.changed[theCluster]), p.noteSilentLoss(ctx, t, changes, p.changed[theCluster])
 	}
 	first, last := maps.Clone(changes), declared.Configs{}
 	for _, key := range r.inherited { // keeps I3
@@ -225,7 +225,7 @@ func (p *planner) updateTopic(ctx context.Context, t topic, want declared.Topic,
 	if len(last) > 0 {
 		p.work.topicResets = append(p.work.topicResets, alteration{ref, last})
 	}
-	return r.loss(t, c), nil
+	return r.loss(t, c), p.noteSilentLoss(ctx, t, changes, c)
 }
 
 func (p *planner) compareLayout(ctx context.Context, t topic, want declared.Topic) error {

@@ -42,13 +42,21 @@ type Position struct {
 }
 
 // Plan reads the dead letters that have not been sent back, and their originals. It changes nothing.
-func (r Redrive) Plan(ctx context.Context) (Report, error) {
+func (r Redrive) Plan(ctx context.Context) (Report, error) { return r.PlanUpTo(ctx, nil) }
+
+// PlanUpTo is Plan for the dead letters before the Ends of an earlier plan, or for all if ends is nil.
+func (r Redrive) PlanUpTo(ctx context.Context, ends map[int32]int64) (Report, error) {
 	w := r.newWalk(false)
 	t, err := w.logs.Topic(ctx, r.Topic)
 	if err != nil {
 		return w.report, err
 	}
-	ends := map[int32]int64{}
+	if w.report.TopicID = t.TopicID; ends != nil {
+		err = w.run(ctx, ends)
+		w.report.Ends = ends
+		return w.report, err
+	}
+	ends = map[int32]int64{}
 	for _, p := range t.Partitions {
 		if r.Only != nil && r.Only.Partition != p.Partition {
 			continue

@@ -22,6 +22,8 @@ type Report struct {
 	FirstGone []string         `json:"firstGone"` // such as "jobs-0 at offset 7"
 	// LeftOut has the others.
 	LeftOut []*LeftOut `json:"leftOut"`
+	// Letters counts all that were read.
+	Letters int64 `json:"letters"`
 	// Held counts all that are not sent and stay available for a later run.
 	Held int64 `json:"held"`
 	// Sent counts the records that a run has written, also if it has failed.
@@ -29,6 +31,8 @@ type Report struct {
 	// Ends says for each partition of the dead-letter topic how far it was read. Unfinished means that Until was the reason.
 	Ends       map[int32]int64 `json:"ends"`
 	Unfinished bool            `json:"unfinished,omitempty"`
+
+	TopicID [16]byte `json:"-"` // of the dead-letter topic, in a plan
 }
 
 // LeftOut counts the dead letters that are not sent for one reason.
@@ -90,7 +94,7 @@ func (l *LeftOut) String() string {
 
 // add counts a dead letter whose fate is known.
 func (r *Report) add(l *letter) {
-	if l.held {
+	if r.Letters++; l.held {
 		r.Held++
 	}
 	if l.gone {

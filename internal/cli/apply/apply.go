@@ -86,7 +86,7 @@ func (r run) run(ctx context.Context, cluster plan.Cluster, want *declared.Set) 
 		return command.Exit(exitDrift)
 	case err != nil || len(p.Changes) == 0:
 		return err
-	case r.planID != nil && *r.planID != p.ID:
+	case r.planID != nil && p.Preview().Check(*r.planID) != nil:
 		return fmt.Errorf("the plan is now %s, and not %q: the cluster or the files have changed, so review it again; nothing was changed",
 			p.ID, *r.planID)
 	case onlyShows:
@@ -95,7 +95,7 @@ func (r run) run(ctx context.Context, cluster plan.Cluster, want *declared.Set) 
 		}
 		return command.Exit(exitDrift)
 	}
-	if err := r.confirm(ctx, p); err != nil {
+	if p, err = r.confirm(ctx, p); err != nil {
 		return err
 	}
 	if err := p.Apply(ctx); err != nil {
@@ -116,15 +116,16 @@ func writePlan(w io.Writer, p *plan.Plan, address string) error {
 	return err
 }
 
-func (r run) confirm(ctx context.Context, p *plan.Plan) error {
-	if p.DeletesRecords() && !*r.deleteRecords {
-		return errors.New("the plan deletes records, which needs --delete-records; nothing was changed")
+// confirm returns the plan to apply.
+func (r run) confirm(ctx context.Context, p *plan.Plan) (_ *plan.Plan, err error) {
+	isAllowed := func() bool { return *r.deleteRecords || !p.DeletesRecords() }
+	if isAllowed() && !*r.yes {
+		if p, err = connect.ConfirmPlan(ctx, r.env, p, "Apply this plan?"); err != nil {
+			return nil, err
+		}
 	}
-	if *r.yes {
-		return nil
+	if !isAllowed() {
+		return nil, errors.New("the plan deletes records, which needs --delete-records; nothing was changed")
 	}
-	if err := command.Confirm(ctx, r.env, "Apply this plan?", false); err != nil {
-		return err
-	}
-	return p.Recheck(ctx)
+	return p, nil
 }

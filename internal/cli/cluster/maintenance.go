@@ -74,7 +74,7 @@ func (c *balancerCommand) beginMaintenance(ctx context.Context, id int32, query 
 		err = c.acceptRisks(r.Stop.Risks)
 	} else {
 		c.say("Plan: %s. No data moves.", manage.DescribeHandover(id, r))
-		if err = c.agree(ctx, r, r.Stop.Risks, manage.Maintenance(id).Question); err == nil && !*c.dryRun {
+		if r, err = c.agree(ctx, manage.Maintenance(id), r, r.Stop.Risks); err == nil && !*c.dryRun {
 			err = c.enterMaintenance(ctx, id, query)
 		}
 	}

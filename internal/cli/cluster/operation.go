@@ -12,9 +12,11 @@ import (
 
 	"github.com/quire-log/quire/internal/admin"
 	"github.com/quire-log/quire/internal/admin/manage"
+	"github.com/quire-log/quire/internal/admin/plan"
 	"github.com/quire-log/quire/internal/base/deadline"
 	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/base/units"
+	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/cluster/balancer"
 	"github.com/quire-log/quire/internal/command"
@@ -112,38 +114,63 @@ func (c *balancerCommand) execute(ctx context.Context, op manage.Operation, thro
 }
 
 func (c *balancerCommand) start(ctx context.Context, op manage.Operation, r *admin.ClusterReport, throttle []manage.StateChange) error {
-	changes, err := op.Start(r)
-	if err != nil {
+	if _, err := op.Start(r); err != nil {
 		return err
 	}
-	obstacles, risks, err := manage.Blockers(r, func() (*admin.ClusterReport, error) { return c.report(ctx, nil, startPatience) })
+	risks, err := c.risksOf(ctx, r)
 	if err != nil {
 		return err
-	}
-	if len(obstacles) > 0 {
-		return fmt.Errorf("refused, and nothing was changed:\n%s", describeObstacles(obstacles))
 	}
 	c.showPlan(op, r)
-	if err := c.agree(ctx, r, risks, op.Question); err != nil || *c.dryRun {
+	if r, err = c.agree(ctx, op, r, risks); err != nil || *c.dryRun {
+		return err
+	}
+	changes, err := op.Start(r)
+	if err != nil {
 		return err
 	}
 	deadline.Renew(ctx)
 	return c.change(ctx, append(changes, throttle...)...)
 }
 
-// agree fails unless the plan is acceptable and the operator agrees. A dry run does not ask.
-func (c *balancerCommand) agree(ctx context.Context, r *admin.ClusterReport, risks []balancer.Obstacle, question string) error {
+// risksOf fails if the operation that r reports on cannot start. A maintenance waits for its obstacles instead.
+func (c *balancerCommand) risksOf(ctx context.Context, r *admin.ClusterReport) ([]balancer.Obstacle, error) {
+	if r.Stop != nil {
+		return r.Stop.Risks, nil
+	}
+	obstacles, risks, err := manage.Blockers(r, func() (*admin.ClusterReport, error) { return c.report(ctx, nil, startPatience) })
+	if err == nil && len(obstacles) > 0 {
+		err = fmt.Errorf("refused, and nothing was changed:\n%s", describeObstacles(obstacles))
+	}
+	return risks, err
+}
+
+// agree fails unless the plan is acceptable and the operator agrees, and returns the latest report. A dry run does not ask.
+func (c *balancerCommand) agree(
+	ctx context.Context, op manage.Operation, r *admin.ClusterReport, risks []balancer.Obstacle,
+) (*admin.ClusterReport, error) {
 	if err := manage.CheckVoters(r); err != nil {
-		return err
+		return nil, err
 	}
 	if err := c.acceptRisks(risks); err != nil {
-		return err
+		return nil, err
 	}
 	if *c.dryRun {
 		c.say("Dry run: nothing was changed.")
-		return nil
 	}
-	return command.Confirm(ctx, c.env, question, *c.yes)
+	if *c.dryRun || *c.yes {
+		return r, nil
+	}
+	err := connect.Confirm(ctx, c.env, plan.Operation(op, r, risks), op.Question, func() (_ *plan.Preview, err error) {
+		if r, err = c.report(ctx, op.Query, startPatience); err != nil {
+			return nil, err
+		}
+		if risks, err = c.risksOf(ctx, r); err != nil {
+			return nil, err
+		}
+		return plan.Operation(op, r, risks), c.acceptRisks(risks)
+	})
+	return r, err
 }
 
 func (c *balancerCommand) acceptRisks(risks []balancer.Obstacle) error {

@@ -64,8 +64,33 @@ func ConfirmDeletions(ctx context.Context, env command.Env, a *client.Admin, wan
 		return err
 	}
 	question := fmt.Sprintf("This change can delete records on %s:\n%sContinue?", a.Address(), PlanText(p))
-	if err := command.Confirm(ctx, env, question, false); err != nil {
-		return err
+	_, err = ConfirmPlan(ctx, env, p, question)
+	return err
+}
+
+// ConfirmChange asks a question after saying what follows from a change, and returns nil if that still holds after the answer.
+func ConfirmChange(ctx context.Context, env command.Env, a *client.Admin, want *declared.Set, question string) error {
+	p, err := plan.Make(ctx, plan.Cluster{Admin: a}, want)
+	if err == nil {
+		_, err = ConfirmPlan(ctx, env, p, PreviewText(p.Preview())+question)
 	}
-	return p.Recheck(ctx)
+	return err
+}
+
+// ConfirmPlan is Confirm for a plan of plan.Make. It returns the plan that holds.
+func ConfirmPlan(ctx context.Context, env command.Env, p *plan.Plan, question string) (*plan.Plan, error) {
+	err := Confirm(ctx, env, p.Preview(), question, func() (*plan.Preview, error) {
+		again, err := p.Again(ctx)
+		if err != nil {
+			return nil, err
+		}
+		p = again
+		preview := p.Preview()
+		preview.Lines = nil // a command also shows the changes themselves
+		for _, line := range p.Lines() {
+			preview.Sayf(plan.Plain, "%s", line)
+		}
+		return preview, nil
+	})
+	return p, err
 }

@@ -10,6 +10,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/quire-log/quire/internal/admin/plan"
+	"github.com/quire-log/quire/internal/base/deadline"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
@@ -36,19 +38,22 @@ func groupDelete(env command.Env) *cobra.Command {
 			if err != nil {
 				return client.Needs(err, "Delete on group "+ids[0])
 			}
+			var groups []listedGroup
 			for _, id := range ids {
-				if _, err := pickGroup(ctx, a, all, id); err != nil {
+				g, err := pickGroup(ctx, a, all, id)
+				if err != nil {
 					return client.Needs(err, "Delete on group "+id)
 				}
+				groups = append(groups, g)
 			}
 			if *dryRun {
-				plan := fmt.Sprintf("Would delete %s, with the committed offsets, from %s.", strings.Join(ids, ", "), a.Address())
-				return command.PrintPlan(env, plan, false)
+				text := fmt.Sprintf("Would delete %s, with the committed offsets, from %s.", strings.Join(ids, ", "), a.Address())
+				return command.PrintPlan(env, text, false)
 			}
-			question := fmt.Sprintf("Delete %s, with the committed offsets, from %s?",
-				command.Printable(strings.Join(ids, ", ")), a.Address())
-			if err := command.Confirm(ctx, env, question, *yes); err != nil {
-				return err
+			if !*yes {
+				if err := confirmDeletion(ctx, env, a, groups); err != nil {
+					return err
+				}
 			}
 			failed, err := a.DeleteGroups(ctx, "deleteGroups", ids)
 			if err != nil {
@@ -70,4 +75,38 @@ func groupDelete(env command.Env) *cobra.Command {
 		})
 	}
 	return c
+}
+
+func confirmDeletion(ctx context.Context, env command.Env, a *client.Admin, groups []listedGroup) error {
+	preview := func() (*plan.Preview, error) {
+		var states []plan.Group
+		for some := range slices.Chunk(groups, groupsPerLoad) {
+			loaded := loadGroups(ctx, a, some)
+			for _, g := range some {
+				offsets, err := loaded.offsets(g)
+				if err != nil && !cannotBeDescribed(err) {
+					return nil, fmt.Errorf("group %s: %w", g.Name, err)
+				}
+				state := plan.Group{ID: g.Name, Committed: map[client.TopicPartition]int64{}}
+				for partition, p := range offsets {
+					if p.Committed != nil {
+						state.Committed[partition] = *p.Committed
+					}
+				}
+				states = append(states, state)
+			}
+			deadline.Renew(ctx)
+		}
+		return plan.GroupDeletion(states...), nil
+	}
+	shown, err := preview()
+	if err != nil {
+		return err
+	}
+	var ids []string
+	for _, g := range groups {
+		ids = append(ids, command.Printable(g.Name))
+	}
+	question := fmt.Sprintf("%sDelete %s from %s?", connect.PreviewText(shown), strings.Join(ids, ", "), a.Address())
+	return connect.Confirm(ctx, env, shown, question, preview)
 }

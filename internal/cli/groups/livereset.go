@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/admin/manage"
+	"github.com/quire-log/quire/internal/admin/plan"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
@@ -230,11 +231,46 @@ func (r *liveReset) changes(
 	return all
 }
 
+// preview plans changes from the group's present state.
+func (r *liveReset) preview(ctx context.Context, changes []manage.OffsetChange) (*plan.Reset, error) {
+	g, err := r.group(ctx)
+	if err != nil {
+		return nil, err
+	}
+	commits, err := r.CommittedOffsets(ctx, r.id)
+	if err != nil {
+		return nil, err
+	}
+	state := plan.Group{ID: r.id, HasMembers: len(g.Members) > 0, Committed: manage.OffsetsByPartition(commits)}
+	return plan.MakeReset(ctx, r.Admin, state, changes)
+}
+
+// confirm returns the changes to commit.
+func (r *liveReset) confirm(ctx context.Context, changes []manage.OffsetChange) ([]manage.OffsetChange, error) {
+	reset, err := r.preview(ctx, changes)
+	if err != nil {
+		return nil, err
+	}
+	shown, partitions := reset.Preview(), command.Count(int64(len(changes)), "partition")
+	question := fmt.Sprintf("%sReset %s of group %s on %s?", connect.PreviewText(shown), partitions, r.id, r.Address())
+	err = connect.Confirm(ctx, r.env, shown, question, func() (_ *plan.Preview, err error) {
+		if reset, err = r.preview(ctx, reset.Asked()); err != nil {
+			return nil, err
+		}
+		return reset.Preview(), nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return reset.Changes(), nil
+}
+
 // confirmAndApply returns how many members it removed.
-func (r *liveReset) confirmAndApply(ctx context.Context, rows []manage.OffsetChange, timeout time.Duration) (int, error) {
-	partitions := command.Count(int64(len(rows)), "partition")
-	if err := command.Confirm(ctx, r.env, fmt.Sprintf("Reset %s of group %s on %s?", partitions, r.id, r.Address()), r.yes); err != nil {
-		return 0, err
+func (r *liveReset) confirmAndApply(ctx context.Context, rows []manage.OffsetChange, timeout time.Duration) (_ int, err error) {
+	if !r.yes {
+		if rows, err = r.confirm(ctx, rows); err != nil {
+			return 0, err
+		}
 	}
 	warn := func(text string) { fmt.Fprintln(r.env.Stderr, command.Printable("Warning: "+text)) }
 	done, err := manage.LiveReset{Admin: r.Admin, Group: r.id, Describe: r.group, Warn: warn}.Apply(ctx, rows, timeout)

@@ -11,9 +11,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/admin/plan"
 	"github.com/quire-log/quire/internal/admin/redrive"
 	"github.com/quire-log/quire/internal/base/deadline"
-	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
@@ -39,6 +39,8 @@ type redriveReport struct {
 	redrive.Report
 	OtherGroups []string `json:"otherGroups"`
 	Applied     bool     `json:"applied"`
+
+	preview *plan.Preview
 }
 
 func groupRedrive(env command.Env) *cobra.Command {
@@ -68,7 +70,7 @@ func groupRedrive(env command.Env) *cobra.Command {
 			case *dryRun:
 				fmt.Fprintln(out, "Nothing was changed.")
 			default:
-				if err = command.Confirm(ctx, env, "Send the dead letters back on "+a.Address()+"?", *yes); err == nil {
+				if err = report.confirm(ctx, env, r, *yes); err == nil {
 					err = report.send(ctx, r, out)
 				}
 			}
@@ -94,54 +96,48 @@ func planRedrive(ctx context.Context, r *redrive.Redrive, out io.Writer) (_ *red
 	if _, err := connect.Topic(ctx, r.Admin, r.Topic); err != nil {
 		return nil, err
 	}
-	plan, err := r.Plan(ctx)
-	if err != nil {
+	report := &redriveReport{Group: r.Group, DeadLetterTopic: r.Topic}
+	if err := report.plan(ctx, *r, nil); err != nil {
 		return nil, err
 	}
-	report := &redriveReport{Group: r.Group, DeadLetterTopic: r.Topic, Report: plan, OtherGroups: []string{}}
 	say := func(format string, args ...any) { fmt.Fprintln(out, command.Printable(fmt.Sprintf(format, args...))) }
-	if plan.IsEmpty() {
+	if report.IsEmpty() {
 		say("Group %s has no dead letters in %s that have not been sent back.", r.Group, r.Topic)
 		return report, nil
 	}
-	for _, topic := range slices.Sorted(maps.Keys(plan.Records)) {
-		say("This sends %s from %s back to %s.", command.Count(plan.Records[topic], "record"), r.Topic, topic)
-	}
-	for _, line := range goneLines(plan, r.Copies) {
-		say("%s", line)
-	}
-	for _, left := range plan.LeftOut {
-		say("This leaves out %s.", left)
-	}
-	if plan.Held > 0 {
-		say("A later run can still send %s.", command.Count(plan.Held, "dead letter"))
-	}
-	unknown := report.findOtherGroups(ctx, r.Admin)
-	if len(report.OtherGroups) > 0 {
-		say("These other groups will get the records again: %s.", units.Some(report.OtherGroups))
-	} else if unknown == nil && len(plan.Topics()) > 0 {
-		say("No other group that you may describe reads %s.", strings.Join(plan.Topics(), " or "))
-	}
-	if unknown != nil {
-		say("Further groups may get them again, because not all could be checked: %v.", unknown)
+	fmt.Fprint(out, connect.PreviewText(report.preview))
+	if !r.Copies {
+		for _, topic := range slices.Sorted(maps.Keys(report.Copies)) {
+			say("With --copies, it would send the copies in %s to %s.", command.Count(report.Copies[topic], "dead letter"), topic)
+		}
 	}
 	return report, nil
 }
 
-func goneLines(plan redrive.Report, sendsCopies bool) (lines []string) {
-	if plan.Gone == 0 {
+// plan covers the dead letters before ends, or all if that is nil.
+func (r *redriveReport) plan(ctx context.Context, run redrive.Redrive, ends map[int32]int64) (err error) {
+	if r.Report, err = run.PlanUpTo(ctx, ends); err != nil {
+		return err
+	}
+	var others plan.Readers
+	if r.OtherGroups = []string{}; !r.IsEmpty() {
+		if unknown := r.findOtherGroups(ctx, run.Admin); unknown != nil {
+			others.Unknown = unknown.Error()
+		}
+	}
+	others.Groups = r.OtherGroups
+	r.preview = plan.Redrive(run, r.Report, others)
+	return nil
+}
+
+func (r *redriveReport) confirm(ctx context.Context, env command.Env, run redrive.Redrive, yes bool) error {
+	if yes {
 		return nil
 	}
-	named := redrive.Names(plan.FirstGone, plan.Gone)
-	lines = append(lines, fmt.Sprintf("The original is gone for %s: %s.", command.Count(plan.Gone, "dead letter"), named))
-	for _, topic := range slices.Sorted(maps.Keys(plan.Copies)) {
-		format := "With --copies, it would send the copies in %d of them to %s."
-		if sendsCopies {
-			format = "This sends the copies in %d of them to %s."
-		}
-		lines = append(lines, fmt.Sprintf(format, plan.Copies[topic], topic))
-	}
-	return lines
+	return connect.Confirm(ctx, env, r.preview, "Send the dead letters back on "+run.Admin.Address()+"?", func() (*plan.Preview, error) {
+		err := r.plan(ctx, run, r.Ends)
+		return r.preview, err
+	})
 }
 
 func deadLetterTopic(ctx context.Context, a *client.Admin, group string) (string, error) {

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/quire-log/quire/internal/admin/plan"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
@@ -26,21 +27,10 @@ const trimExample = `  quire topic trim orders --before 2026-01-31
   quire topic trim orders --before 7d --dry-run
   quire topic trim orders --before 1500 --partition 0`
 
-// A partitionTrim is a row of the plan of `quire topic trim`.
-type partitionTrim struct {
-	Partition int32 `json:"partition"`
-	Start     int64 `json:"startOffset"`
-	NewStart  int64 `json:"newStartOffset"`
-	End       int64 `json:"endOffset"`
-}
-
 // A trimPlan is what `quire topic trim` deletes.
 type trimPlan struct {
-	Topic      string          `json:"topic"`
-	Partitions []partitionTrim `json:"partitions"`
-	Applied    bool            `json:"applied"`
-
-	topicID [16]byte
+	*plan.Trim
+	Applied bool `json:"applied"`
 }
 
 // Trim is `quire topic trim`.
@@ -68,7 +58,7 @@ func Trim(env command.Env) *cobra.Command {
 			return command.Usagef("--partition is negative")
 		}
 		return conn.Run(func(ctx context.Context, a *client.Admin) error {
-			plan, err := planTrim(ctx, a, words[0], *partitions, before)
+			p, err := planTrim(ctx, a, words[0], *partitions, before)
 			if err != nil {
 				return err
 			}
@@ -76,24 +66,23 @@ func Trim(env command.Env) *cobra.Command {
 			if *asJSON {
 				out = env.Stderr
 			}
-			plan.write(out)
-			switch deleted, _ := plan.totals(); {
+			p.write(out)
+			switch deleted, _ := p.Totals(); {
 			case deleted == 0:
 				fmt.Fprintln(out, "\nNo record is before that position. Nothing was changed.")
 			case *dryRun:
-				fmt.Fprintf(out, "\nThis would delete %s. Nothing was changed.\n", plan.amount())
+				fmt.Fprintf(out, "\nThis would delete %s. Nothing was changed.\n", p.Amount())
 			default:
-				question := fmt.Sprintf("Delete %s of %s from %s?", plan.amount(), plan.Topic, a.Address())
-				if err := command.Confirm(ctx, env, question, *yes); err != nil {
+				if err := p.confirm(ctx, env, a, *yes); err != nil {
 					return err
 				}
-				if err := plan.apply(ctx, a); err != nil {
+				if err := p.apply(ctx, a); err != nil {
 					return err
 				}
-				fmt.Fprintf(out, "\nDeleted %s of %s.\n", plan.amount(), plan.Topic)
+				fmt.Fprintf(out, "\nDeleted %s of %s.\n", p.Amount(), p.Topic)
 			}
 			if *asJSON {
-				return command.WriteJSON(env.Stdout, plan)
+				return command.WriteJSON(env.Stdout, p)
 			}
 			return nil
 		})
@@ -113,7 +102,7 @@ func planTrim(ctx context.Context, a *client.Admin, topic string, only []int32, 
 	if err != nil {
 		return nil, err
 	}
-	plan := &trimPlan{Topic: topic, topicID: t.TopicID}
+	newStarts := map[int32]int64{}
 	for _, p := range slices.Sorted(maps.Keys(spans)) {
 		s := spans[p]
 		// A timestamp that is read as an offset, or the offset of another partition, must not delete everything.
@@ -121,34 +110,34 @@ func planTrim(ctx context.Context, a *client.Admin, topic string, only []int32, 
 			return nil, fmt.Errorf("offset %d is beyond the end of partition %d, which is %d%s; "+
 				"--partition selects partitions, and --before end deletes all records", before.n, p, s.logEnd, timestampHint(before.n))
 		}
-		plan.Partitions = append(plan.Partitions, partitionTrim{p, s.next, s.end, s.logEnd})
+		newStarts[p] = s.end
 	}
-	return plan, nil
+	trim, err := plan.MakeTrim(ctx, a, topic, newStarts)
+	return &trimPlan{Trim: trim}, err
 }
 
-// totals counts offsets. Compaction and transaction markers make these upper bounds for records.
-func (p *trimPlan) totals() (deleted, kept int64) {
-	for _, row := range p.Partitions {
-		deleted += row.NewStart - row.Start
-		kept += row.End - row.NewStart
+func (p *trimPlan) confirm(ctx context.Context, env command.Env, a *client.Admin, yes bool) error {
+	if yes {
+		return nil
 	}
-	return deleted, kept
-}
-
-// amount is a phrase such as "up to 3 records".
-func (p *trimPlan) amount() string {
-	deleted, kept := p.totals()
-	if kept == 0 {
-		return fmt.Sprintf("all records (up to %d) in %s", deleted, command.Count(int64(len(p.Partitions)), "partition"))
+	newStarts := map[int32]int64{}
+	for _, cut := range p.Partitions {
+		newStarts[cut.Partition] = cut.NewStart
 	}
-	return "up to " + command.Count(deleted, "record")
+	question := fmt.Sprintf("Delete %s of %s from %s?", p.Amount(), p.Topic, a.Address())
+	return connect.Confirm(ctx, env, p.Preview(), question, func() (_ *plan.Preview, err error) {
+		if p.Trim, err = plan.MakeTrim(ctx, a, p.Topic, newStarts); err != nil {
+			return nil, err
+		}
+		return p.Preview(), nil
+	})
 }
 
 func (p *trimPlan) write(w io.Writer) {
 	var rows [][]string
 	for _, r := range p.Partitions {
 		var cells []string
-		for _, n := range []int64{int64(r.Partition), r.Start, r.NewStart, r.End, r.NewStart - r.Start} {
+		for _, n := range []int64{int64(r.Partition), r.Start, r.NewStart, r.End, r.Deleted} {
 			cells = append(cells, command.Cell(&n))
 		}
 		rows = append(rows, cells)
@@ -158,16 +147,9 @@ func (p *trimPlan) write(w io.Writer) {
 
 // apply deletes up to the offsets of the plan, so it keeps records that were written since.
 func (p *trimPlan) apply(ctx context.Context, a *client.Admin) error {
-	t, err := connect.Topic(ctx, a, p.Topic) // the question may have been open for long
-	if err != nil {
-		return err
-	}
-	if t.TopicID != p.topicID {
-		return fmt.Errorf("topic %s was deleted and created again; nothing was changed", p.Topic)
-	}
 	offsets := map[client.TopicPartition]int64{}
 	for _, row := range p.Partitions {
-		if row.NewStart > row.Start {
+		if row.Deleted > 0 {
 			offsets[client.TopicPartition{Topic: p.Topic, Partition: row.Partition}] = row.NewStart
 		}
 	}

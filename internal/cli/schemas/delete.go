@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/quire-log/quire/internal/admin/manage"
+	"github.com/quire-log/quire/internal/admin/plan"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/command/builtin"
@@ -50,10 +51,16 @@ func remove(env command.Env) *cobra.Command {
 		}
 		d := &deletion{Subject: words[0], Permanent: *permanent, version: int(*version)}
 		return t.run(func(ctx context.Context, r registry) error {
-			if err := d.findVersions(ctx, r); err != nil {
+			shown, err := d.preview(ctx, r)
+			if err != nil {
 				return err
 			}
-			warning := d.warning(ctx, r)
+			var warning string
+			for _, line := range shown.Lines {
+				if line.Tone != plan.Plain {
+					warning = line.Text
+				}
+			}
 			if *dryRun {
 				verb := "soft-delete"
 				if d.Permanent {
@@ -69,11 +76,9 @@ func remove(env command.Env) *cobra.Command {
 				question = fmt.Sprintf("Permanently delete %v from %s, so that its records cannot be decoded?", d, r.name)
 				done = fmt.Sprintf("Permanently deleted %v.", d)
 			}
-			if err := command.Confirm(ctx, env, question, *yes); err != nil {
-				return err
-			}
 			if !*yes {
-				if err := d.checkVersions(ctx, r); err != nil {
+				again := func() (*plan.Preview, error) { return d.preview(ctx, r) }
+				if err := connect.Confirm(ctx, env, shown, question, again); err != nil {
 					return err
 				}
 			}
@@ -97,18 +102,21 @@ func (d *deletion) String() string {
 	return fmt.Sprintf("subject %s (%s)", command.Printable(d.Subject), command.Count(int64(len(d.Versions)), "version"))
 }
 
-// warning names the topics whose producers the deletion can stop, or is "".
-func (d *deletion) warning(ctx context.Context, r registry) string {
+// preview finds the versions, and the topics whose producers the deletion can stop. It has at most one line that is not plain.
+func (d *deletion) preview(ctx context.Context, r registry) (*plan.Preview, error) {
+	if err := d.findVersions(ctx, r); err != nil {
+		return nil, err
+	}
 	if r.cluster == nil {
-		return ""
+		return plan.SchemaDeletion(d.Subject, d.Versions, nil), nil
 	}
-	switch topics, err := builtin.TopicsThatValidate(ctx, r.cluster, d.Subject); {
-	case err != nil:
-		return fmt.Sprintf("The topics that validate records by this subject could not be listed (%v).", err)
-	case len(topics) > 0:
-		return fmt.Sprintf("Validation will then refuse new records of the deleted versions in topic %s.", strings.Join(topics, ", "))
+	topics, err := builtin.TopicsThatValidate(ctx, r.cluster, d.Subject)
+	if err != nil {
+		p := plan.SchemaDeletion(d.Subject, d.Versions, nil)
+		p.Sayf(plan.Warning, "The topics that validate records by this subject could not be listed (%v).", err)
+		return p, nil
 	}
-	return ""
+	return plan.SchemaDeletion(d.Subject, d.Versions, topics), nil
 }
 
 // findVersions sets the versions that would be deleted, and fails if there are none.
@@ -129,18 +137,6 @@ func (d *deletion) findVersions(ctx context.Context, r registry) error {
 	d.Versions = slices.DeleteFunc(d.Versions, func(version int) bool { return d.version != 0 && version != d.version })
 	if len(d.Versions) == 0 {
 		return errors.New("it is soft-deleted already: --permanent deletes it permanently")
-	}
-	return nil
-}
-
-// checkVersions fails if the versions have changed since the question. A registry deletes all that a subject has by then.
-func (d *deletion) checkVersions(ctx context.Context, r registry) error {
-	shown := d.Versions
-	if err := d.findVersions(ctx, r); err != nil {
-		return err
-	}
-	if !slices.Equal(d.Versions, shown) {
-		return fmt.Errorf("the versions of subject %q have changed since they were shown; nothing was deleted", d.Subject)
 	}
 	return nil
 }

@@ -52,15 +52,16 @@ func AddPartitions(env command.Env) *cobra.Command {
 				fmt.Fprintf(env.Stdout, "Topic %s has %s already.\n", name, wanted)
 				return nil
 			}
+			want := declared.NewPartial()
+			want.Topics[name] = declared.Topic{Partitions: *total}
 			if *dryRun {
-				want := declared.NewPartial()
-				want.Topics[name] = declared.Topic{Partitions: *total}
 				return connect.Preview(ctx, env, plan.Cluster{Admin: a}, want, false)
 			}
-			question := fmt.Sprintf("Going from %d to %s cannot be undone, and changes the partition of keys in %s on %s. Continue?",
-				now, wanted, name, a.Address())
-			if err := command.Confirm(ctx, env, question, *yes); err != nil {
-				return err
+			if !*yes {
+				question := fmt.Sprintf("Go from %d to %s in %s on %s?", now, wanted, name, a.Address())
+				if err := connect.ConfirmChange(ctx, env, a, want, question); err != nil {
+					return err
+				}
 			}
 			if err := a.CreatePartitions(ctx, []kmsg.CreatePartitionsRequestTopic{{Topic: name, Count: *total}}); err != nil {
 				return client.Needs(err, "Alter on topic "+name)

@@ -39,8 +39,7 @@ func Delete(env command.Env) *cobra.Command {
 	c.RunE = func(_ *cobra.Command, names []string) error {
 		names = slices.Compact(slices.Sorted(slices.Values(names)))
 		return conn.Run(func(ctx context.Context, a *client.Admin) error {
-			var victims []string
-			ids := map[string][16]byte{}
+			want := declared.NewPartial()
 			for _, name := range names {
 				t, err := connect.Topic(ctx, a, name)
 				if err != nil {
@@ -50,35 +49,17 @@ func Delete(env command.Env) *cobra.Command {
 					return fmt.Errorf("%s is an internal topic, which holds the state of groups or transactions; "+
 						"it cannot be deleted here", name)
 				}
-				ids[name] = t.TopicID
-				// The count only informs the question. Compaction and transaction markers make it an upper bound.
-				if !*yes && !*dryRun {
-					if starts, ends, err := a.Offsets(ctx, t); err == nil && len(ends) == len(t.Partitions) {
-						var records int64
-						for p, end := range ends {
-							records += end - starts[p]
-						}
-						name += " (up to " + command.Count(records, "record") + ")"
-					}
-				}
-				victims = append(victims, name)
+				want.Topics[name] = declared.Topic{Absent: true}
 			}
 			if *dryRun {
-				want := declared.NewPartial()
-				for _, name := range names {
-					want.Topics[name] = declared.Topic{Absent: true}
-				}
 				return connect.Preview(ctx, env, plan.Cluster{Admin: a}, want, false)
 			}
-			question := fmt.Sprintf("Delete %s from %s?", strings.Join(victims, ", "), a.Address())
-			if slices.Contains(names, schemaregistry.Topic) {
-				question = schemasWarning + "\n" + question
-			}
-			if err := command.Confirm(ctx, env, question, *yes); err != nil {
-				return err
-			}
 			if !*yes {
-				if err := checkNotRecreated(ctx, a, ids); err != nil {
+				question := fmt.Sprintf("Delete %s from %s?", strings.Join(names, ", "), a.Address())
+				if slices.Contains(names, schemaregistry.Topic) {
+					question = schemasWarning + "\n" + question
+				}
+				if err := connect.ConfirmChange(ctx, env, a, want, question); err != nil {
 					return err
 				}
 			}
@@ -99,18 +80,4 @@ func Delete(env command.Env) *cobra.Command {
 		})
 	}
 	return c
-}
-
-// checkNotRecreated fails unless the topics still have the ids that they had before the question.
-func checkNotRecreated(ctx context.Context, a *client.Admin, ids map[string][16]byte) error {
-	for name, id := range ids {
-		t, err := connect.Topic(ctx, a, name)
-		if err != nil {
-			return err
-		}
-		if t.TopicID != id {
-			return fmt.Errorf("topic %s was deleted and created again; nothing was changed", name)
-		}
-	}
-	return nil
 }

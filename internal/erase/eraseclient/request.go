@@ -64,6 +64,9 @@ func (c *Cluster) findEnds(ctx context.Context, r *erasedkeys.Request, epochsOnl
 	if err != nil {
 		return err
 	}
+	if t.TopicID != r.TopicID {
+		return fmt.Errorf("topic %s was deleted and created again since its records were counted; nothing was erased", r.Topic)
+	}
 	r.Ends, r.Copies, r.Replaces = nil, nil, nil
 	for _, p := range t.Partitions {
 		r.Ends = append(r.Ends, erasedkeys.Position{Epoch: erasedkeys.Epoch(p.LeaderEpoch)})

@@ -49,7 +49,7 @@ test('a config shows what it would delete, and records are deleted and erased', 
   assert.ok(await dialog().getByRole('button', { name: 'Save' }).isDisabled());
   await fill('Value', '7');
   await see('which is 7ms');
-  await see(/deletes 4 offsets \(1 segment, \d+ B\) from 1 partition/);
+  await see('older than 7ms: up to 4 records');
   await audit('config-preview');
   await press('Cancel');
 
@@ -60,9 +60,10 @@ test('a config shows what it would delete, and records are deleted and erased', 
   await see('Offset 999 is beyond the end');
   assert.ok(await dialog().getByRole('button', { name: 'Delete' }).isDisabled());
   await press('Cancel');
+  await choose('Partition', '0');
   await fill('Offset', '1');
   await press('Preview');
-  await see('This deletes 1 offset from 1 partition');
+  await see('This deletes up to 1 record of people');
   await audit('delete-records');
   await fill('Type the topic’s name to confirm', 'people');
   await confirm('Delete');

@@ -44,8 +44,8 @@ test('a topic is created, configured, grown, written to and deleted', async () =
 
   await press('Actions');
   await press('Add partitions');
-  await see('This breaks key order');
   await fill('New total (now 1)', '7');
+  await see('About 85% of the keys move');
   await confirm('Add');
   await follow('Partitions');
   await see('fresh-6');
@@ -415,12 +415,12 @@ test('dead letters are sent back to their topic', async () => {
   }
   await open('/topics/dlq.jobs?record=0:1');
   await press('Send back');
-  await see('This sends 1 record back to jobs');
+  await see('This sends 1 record from dlq.jobs back to jobs');
   await press('Send back', dialog().last().locator('form'));
   await see('Sent 1 record back.');
   await open('/groups/packing');
   await press('Send dead letters back');
-  await see('This sends 1 record back to jobs');
+  await see('This sends 1 record from dlq.jobs back to jobs');
   await audit('redrive');
   await press('Send back');
   await see('Sent 1 record back.');

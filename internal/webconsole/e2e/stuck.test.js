@@ -118,7 +118,7 @@ test('dead letters are counted until they are sent back, and the back-off can be
   assert.match(quire('group', 'config', 'workers').toString(), /share\.delivery\.backoff\.ms +10000/);
 
   await press('Send dead letters back');
-  await see('This sends 2 records back to jobs');
+  await see('This sends 2 records from dlq.jobs back to jobs');
   await press('Send back');
   await press('Done');
   await see(/^0waiting in dlq\.jobs$/);

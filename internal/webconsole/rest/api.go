@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
+	"strings"
 	"sync"
 	"time"
 
@@ -115,7 +116,8 @@ type endpoint struct {
 	handle       func(*call) (any, error)
 }
 
-func (e *endpoint) name() string { return e.method + " " + e.path }
+// name is that of the route's permission. A plan has the one of its change.
+func (e *endpoint) name() string { return e.method + " " + strings.TrimPrefix(e.path, planPrefix) }
 
 func endpoints() []endpoint {
 	const topic, partition, group = "/topics/{topic}", "/topics/{topic}/partitions/{partition}", "/groups/{group}"
@@ -151,7 +153,7 @@ func endpoints() []endpoint {
 		{"DELETE", topic, anyBroker, deleteTopic},
 		{"GET", topic + "/configs", anyBroker, describeConfigs},
 		{"PATCH", topic + "/configs", anyBroker, alterConfigs},
-		{"POST", topic + "/configs/preview", anyBroker, previewConfigs},
+		{"POST", topic + "/configs/preview", anyBroker, withKafkaRelay(previewConfigs)},
 		{"POST", topic + "/delete-records", anyBroker, deleteRecords},
 		{"GET", topic + "/erasures", anyBroker, erasureRoute(listErasures)},
 		{"POST", topic + "/erasures", anyBroker, erasureRoute(storeErasure)},
@@ -211,7 +213,7 @@ func (m *match) WriteHeader(status int) { m.status = status }
 
 func newMux() *http.ServeMux {
 	mux := http.NewServeMux()
-	for _, e := range endpoints() {
+	for _, e := range withPlans(endpoints()) {
 		mux.HandleFunc(e.method+" "+Prefix+e.path, func(w http.ResponseWriter, _ *http.Request) { w.(*match).endpoint = &e })
 	}
 	return mux

@@ -10,13 +10,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/admin/declared"
 	"github.com/quire-log/quire/internal/admin/manage"
+	"github.com/quire-log/quire/internal/admin/plan"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/schemaregistry"
-	"github.com/quire-log/quire/internal/storage"
-	"github.com/quire-log/quire/internal/storage/inspect"
-	"github.com/quire-log/quire/internal/tiered/remotelog"
 )
 
 type configEntry struct {
@@ -121,24 +120,24 @@ func (c *call) alter(req *kmsg.IncrementalAlterConfigsRequest) error {
 	return kafkaError(resp.Resources[0].ErrorCode, resp.Resources[0].ErrorMessage)
 }
 
-// An expiry is what the next retention check would delete only because of a change, on the leaders.
-type expiry struct {
-	Partitions int   `json:"partitions"`
-	Segments   int   `json:"segments"`
-	Offsets    int64 `json:"offsets"`
-	Bytes      int64 `json:"bytes"`
-}
-
+// A configPreview has the values that a topic would have, and sums up the plan.
 type configPreview struct {
-	Gaps
-	expiry
 	Configs []configEntry `json:"configs"`
-	// CanDelete means that records may go that would have been kept, now or later.
+	// CanDelete means that records may go that would have been kept, now or later. Offsets is how many there are now at most.
 	CanDelete bool     `json:"canDelete"`
+	Offsets   int64    `json:"offsets"`
 	Warnings  []string `json:"warnings,omitempty"`
 }
 
 func previewConfigs(c *call) (any, error) {
+	p, err := proposeConfigs(c)
+	if err != nil {
+		return nil, err
+	}
+	return p.Details, nil
+}
+
+func proposeConfigs(c *call) (*proposal, error) {
 	t, err := c.topic()
 	if err != nil {
 		return nil, err
@@ -147,7 +146,7 @@ func previewConfigs(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	v, layers := configPreview{Configs: []configEntry{}}, c.node.Config(c.img)
+	v, layers, want := configPreview{Configs: []configEntry{}}, c.node.Config(c.img), declared.Configs{}
 	before, after := c.img.Configs(metadata.TopicResource, t.Name), map[string]string{}
 	maps.Copy(after, before)
 	for _, key := range slices.Sorted(maps.Keys(changes)) {
@@ -155,53 +154,25 @@ func previewConfigs(c *call) (any, error) {
 		if !known {
 			return nil, badRequest("there is no topic config %.100q: the Configs tab lists them", key)
 		}
+		want[key] = nil
 		if delete(after, key); changes[key] != nil {
 			if err := o.Validate(*changes[key]); err != nil {
 				return nil, kafkaError(kerr.InvalidConfig.Code, new(err.Error()))
 			}
-			after[key] = *changes[key]
+			after[key], want[key] = *changes[key], new(declared.Canonical(declared.TopicKind, key, *changes[key]))
 		}
-		was, will := config.TopicValue(o, before, layers), config.TopicValue(o, after, layers)
+		will := config.TopicValue(o, after, layers)
 		v.Configs = append(v.Configs, newConfigEntry(key, &will.Text, kmsg.ConfigSource(will.Source)))
-		v.CanDelete = v.CanDelete || manage.CanDelete(key, &manage.Setting{Value: was.Text}, &will.Text)
 	}
-	share := func() ([]expiry, error) {
-		return c.expiries(t, c.node.LogConfig(c.img, t.Name, before), c.node.LogConfig(c.img, t.Name, after))
+	p, err := c.planTopic(declared.Topic{Configs: want})
+	if err != nil {
+		return nil, err
 	}
-	return gather(c, t, share, func(all []expiry, gaps Gaps) (any, error) {
-		for _, l := range all {
-			v.expiry = expiry{v.Partitions + l.Partitions, v.Segments + l.Segments, v.Offsets + l.Offsets, v.Bytes + l.Bytes}
-		}
-		v.Gaps, v.CanDelete = gaps, v.CanDelete || v.Offsets > 0
-		v.Warnings = c.warningsOf(schemaregistry.NewDemands(t.Name, before, after))
-		return v, nil
-	})
-}
-
-func (c *call) expiries(t *metadata.Topic, before, after storage.Config) (all []expiry, _ error) {
-	for _, l := range c.led(t) {
-		if err := c.ctx.Err(); err != nil {
-			return nil, err
-		}
-		if was, will := l.expiring(before), l.expiring(after); will.Offsets > was.Offsets {
-			all = append(all, expiry{1, will.Segments - was.Segments, will.Offsets - was.Offsets, will.Bytes - was.Bytes})
-		}
+	v.CanDelete, v.Offsets = p.DeletesRecords(), p.Records()
+	v.Warnings = c.warningsOf(schemaregistry.NewDemands(t.Name, before, after))
+	preview := p.Preview()
+	for _, warning := range v.Warnings {
+		preview.Sayf(plan.Loss, "%s", warning)
 	}
-	return all, nil
-}
-
-// expiring returns what the next retention check would delete under cfg.
-func (l ledLog) expiring(cfg storage.Config) (sum expiry) {
-	report := inspect.Retention(l.Log, remotelog.Tiers(l.Log), cfg, l.bounds.HighWatermark, -1)
-	start := l.bounds.Start
-	if report.Exact != nil {
-		start = max(start, report.Exact.NextStart)
-	}
-	for _, s := range report.Segments {
-		if s.DeletedBy != nil {
-			sum.Segments, sum.Bytes, start = sum.Segments+1, sum.Bytes+s.Bytes, max(start, s.EndOffset)
-		}
-	}
-	sum.Offsets = int64(start - l.bounds.Start)
-	return sum
+	return &proposal{Preview: preview, Details: v}, nil
 }

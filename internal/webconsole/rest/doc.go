@@ -6,6 +6,7 @@
 //	I4  a list includes what the reachable brokers know, and names the others
 //	I5  only a report that waits for a disk outlives its request, and it keeps no claim on memory. A long task is a state in the
 //	    metadata, or a scan that the caller resumes
+//	I6  a route that deletes or moves something has a plan, and with that plan's id it does no more than the plan has shown
 //
 // Passwords, cookies and the checks of a browser's headers are not known here.
 package rest

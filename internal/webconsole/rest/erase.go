@@ -15,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/admin/plan"
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/erase"
 	"github.com/quire-log/quire/internal/erase/eraseclient"
 	"github.com/quire-log/quire/internal/erase/erasedkeys"
@@ -38,12 +40,14 @@ type eraseCall struct {
 	subject *metadata.Topic
 	gaps    Gaps
 	search  *formSearch // nil unless the count has begun one
-	body    struct {
-		keyForm
-		Text   bool      // the key also matches by its decoded form
-		Forms  []keyForm // of the key, besides its own bytes
-		Resume *eraseResume
-	}
+	body    eraseBody
+}
+
+type eraseBody struct {
+	keyForm
+	Text   bool      // the key also matches by its decoded form
+	Forms  []keyForm // of the key, besides its own bytes
+	Resume *eraseResume
 }
 
 // A keyForm is the bytes of a key, and the tombstones that follow their erasure.
@@ -100,7 +104,11 @@ func (e *eraseCall) newRequest(forms [][]byte) (*erasedkeys.Request, error) {
 	if slices.ContainsFunc(keys, func(key []byte) bool { return len(key) == 0 }) {
 		return nil, badRequest("give a key; an empty one cannot be erased")
 	}
-	return e.cluster.NewRequest(e.ctx, e.subject.Name, keys)
+	r, err := e.cluster.NewRequest(e.ctx, e.subject.Name, keys)
+	if err == nil && r.TopicID != e.subject.ID {
+		return nil, conflict("topic %s was deleted and created again; nothing was erased", r.Topic)
+	}
+	return r, err
 }
 
 func (e *eraseCall) deadline() time.Time { return time.Now().Add(requestTimeout) }
@@ -110,6 +118,8 @@ type keyCount struct {
 	Records int64 `json:"records"` // of all forms
 	foundForm
 	Forms []foundForm `json:"forms,omitempty"` // the encoded ones
+	// Plan is that of the erasure of these forms.
+	Plan *proposal `json:"plan"`
 }
 
 type foundForm struct {
@@ -155,7 +165,41 @@ func countKey(e *eraseCall) (any, error) {
 		return nil, badRequest("the key was not found, and some keys of the topic could not be decoded: %s. "+
 			"Make their schemas available, "+byBytesAdvice, search.Undecoded)
 	}
+	amount := units.Count(v.Records, "record")
+	if len(v.Missing) > 0 {
+		amount = "at least " + amount
+	}
+	v.Plan = erasureProposal(e.subject, e.body.Key, search.Forms, amount+", and any that get this key until you confirm,")
 	return v, nil
+}
+
+// erasureProposal does not limit the records, because an erasure is meant to leave none of its key.
+func erasureProposal(t *metadata.Topic, key []byte, forms [][]byte, what string) *proposal {
+	p := &proposal{Preview: &plan.Preview{}}
+	p.Of(t.ID)
+	p.Same(key)
+	for _, form := range forms {
+		p.Same(form)
+	}
+	p.Sayf(plan.Loss, "This removes %s from all replicas and the remote store. It cannot be undone or cancelled.", what)
+	return p
+}
+
+// proposeErasure does not count, which can take many requests. The count has the same plan with the number.
+func proposeErasure(c *call) (*proposal, error) {
+	var body eraseBody
+	t, err := c.topic()
+	if err = cmp.Or(err, c.decode(&body)); err != nil {
+		return nil, err
+	}
+	return erasureProposal(t, body.Key, body.encodedKeys(), "every record with this key"), nil
+}
+
+func (b eraseBody) encodedKeys() (keys [][]byte) {
+	for _, f := range b.Forms {
+		keys = append(keys, f.Key)
+	}
+	return keys
 }
 
 const decodingKeys = "Decoding the topic's keys"
@@ -196,11 +240,7 @@ func findForm(counted map[int32]erase.Copy, r *erasedkeys.Request, key []byte) f
 
 // storeErasure only records the request, and the brokers do the work. keeps I5
 func storeErasure(e *eraseCall) (any, error) {
-	var encoded [][]byte
-	for _, f := range e.body.Forms {
-		encoded = append(encoded, f.Key)
-	}
-	r, err := e.newRequest(encoded)
+	r, err := e.newRequest(e.body.encodedKeys())
 	if err != nil {
 		return nil, err
 	}
@@ -288,11 +328,7 @@ func reportErasures(e *eraseCall) (any, error) {
 type eraseClient struct{ c *call }
 
 func (e eraseClient) Describe(context.Context) (*kmsg.DescribeClusterResponse, error) {
-	resp := &kmsg.DescribeClusterResponse{ClusterID: e.c.node.ClusterID}
-	for b := range e.c.node.Image().Brokers() {
-		resp.Brokers = append(resp.Brokers, kmsg.DescribeClusterResponseBroker{NodeID: b.ID, IsFenced: b.Fenced})
-	}
-	return resp, nil
+	return e.c.describeBrokers(), nil
 }
 
 // Topic reads the newest image, because an erasure tries again after an election.

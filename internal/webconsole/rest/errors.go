@@ -23,6 +23,8 @@ type statusError struct {
 	Code    string `json:"code,omitempty"` // Kafka's name of the error
 	// Unanswered means that the result of the request is unknown, so a change may have been made.
 	Unanswered bool `json:"unanswered,omitempty"`
+	// Plan is the new proposal, if the confirmed one does not cover the change.
+	Plan json.RawMessage `json:"plan,omitempty"`
 }
 
 func (e *statusError) Error() string { return e.Message }
@@ -48,7 +50,7 @@ func unanswered(format string, a ...any) *statusError {
 func Encode(err error) (status int, body []byte) {
 	e := &statusError{status: http.StatusInternalServerError, Message: err.Error(), Unanswered: errors.Is(err, context.DeadlineExceeded)}
 	if known, ok := errors.AsType[*statusError](err); ok {
-		e.status, e.Code, e.Unanswered = known.status, known.Code, known.Unanswered
+		e.status, e.Code, e.Unanswered, e.Plan = known.status, known.Code, known.Unanswered, known.Plan
 	} else if _, ok := errors.AsType[*storage.OutOfRangeError](err); ok || errors.Is(err, inspect.ErrOnlyRemote) {
 		e.status = http.StatusNotFound
 	} else if errors.Is(err, wire.ErrLongString) {

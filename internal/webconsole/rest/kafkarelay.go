@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -25,7 +26,7 @@ type kafkaMessage struct {
 // relayedKeys are the APIs that a route may send to another broker.
 var relayedKeys = []kmsg.Key{
 	kmsg.Fetch, kmsg.Produce, kmsg.ListOffsets, kmsg.OffsetFetch, kmsg.OffsetCommit,
-	kmsg.JoinGroup, kmsg.SyncGroup, kmsg.Heartbeat, kmsg.LeaveGroup,
+	kmsg.JoinGroup, kmsg.SyncGroup, kmsg.Heartbeat, kmsg.LeaveGroup, kmsg.DescribeConfigs, kmsg.DescribeLogDirs,
 }
 
 // withKafkaRelay is for a route that uses clusterAdmin. The other brokers get the same route with Local set, and a kafkaMessage as
@@ -70,6 +71,12 @@ func (c *call) route(ctx context.Context, req kmsg.Request) (kmsg.Response, erro
 	switch r := req.(type) {
 	case *kmsg.MetadataRequest:
 		return c.describeLeaders(r), nil
+	case *kmsg.DescribeClusterRequest:
+		return c.describeBrokers(), nil
+	case *kmsg.ListOffsetsRequest:
+		return c.listOffsetsAtLeaders(ctx, r)
+	case *kmsg.DescribeLogDirsRequest:
+		return c.describeLogDirsAtLeaders(ctx, r)
 	case *client.BrokerRequest:
 		broker, req = r.Broker, r.Request
 	case *kmsg.OffsetFetchRequest:
@@ -84,7 +91,11 @@ func (c *call) route(ctx context.Context, req kmsg.Request) (kmsg.Response, erro
 		broker, err = c.coordinatorOf(r.Group)
 	case *kmsg.LeaveGroupRequest:
 		broker, err = c.coordinatorOf(r.Group)
-	case *kmsg.DescribeConfigsRequest, *kmsg.InitProducerIDRequest:
+	case *kmsg.DescribeConfigsRequest:
+		broker, err = c.describerOf(r)
+	case *kmsg.CreatePartitionsRequest:
+		broker, r.TimeoutMillis = c.node.ID, int32(gatherTimeout.Milliseconds())
+	case *kmsg.IncrementalAlterConfigsRequest, *kmsg.InitProducerIDRequest:
 		broker = c.node.ID
 	default:
 		err = fmt.Errorf("%s has no route", kmsg.NameForKey(req.Key()))
@@ -98,6 +109,15 @@ func (c *call) route(ctx context.Context, req kmsg.Request) (kmsg.Response, erro
 	}
 	c.nameTopics(resp)
 	return resp, err
+}
+
+// describerOf returns the broker whose own configs a request asks for, or else this one.
+func (c *call) describerOf(req *kmsg.DescribeConfigsRequest) (int32, error) {
+	if len(req.Resources) != 1 || req.Resources[0].ResourceType != kmsg.ConfigResourceTypeBroker || req.Resources[0].ResourceName == "" {
+		return c.node.ID, nil
+	}
+	id, err := strconv.ParseInt(req.Resources[0].ResourceName, 10, 32)
+	return int32(id), err
 }
 
 func (c *call) askBroker(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
@@ -129,6 +149,16 @@ func (c *call) askBroker(ctx context.Context, broker int32, req kmsg.Request) (k
 	return resp, resp.ReadFrom(m.Bytes)
 }
 
+// describeBrokers answers DescribeCluster by the newest image, because its handler needs a connection.
+func (c *call) describeBrokers() *kmsg.DescribeClusterResponse {
+	resp := &kmsg.DescribeClusterResponse{ClusterID: c.node.ClusterID}
+	resp.ClusterAuthorizedOperations = c.session.Operations(acl.Cluster, acl.ClusterName)
+	for b := range c.node.Image().Brokers() {
+		resp.Brokers = append(resp.Brokers, kmsg.DescribeClusterResponseBroker{NodeID: b.ID, IsFenced: b.Fenced})
+	}
+	return resp
+}
+
 // describeLeaders answers Metadata by the call's image, because its handler needs a connection. keeps I3
 func (c *call) describeLeaders(req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
 	resp := kmsg.NewPtrMetadataResponse()
@@ -140,14 +170,9 @@ func (c *call) describeLeaders(req *kmsg.MetadataRequest) *kmsg.MetadataResponse
 		case t == nil:
 			described.ErrorCode = kerr.UnknownTopicOrPartition.Code
 		default:
-			described.TopicID = t.ID
-			for _, op := range []acl.Operation{acl.Describe, acl.Read, acl.DescribeConfigs} {
-				if c.session.Has(op, acl.Topic, t.Name) {
-					described.AuthorizedOperations |= 1 << op
-				}
-			}
+			described.TopicID, described.AuthorizedOperations = t.ID, c.session.Operations(acl.Topic, t.Name)
 			for n, p := range t.Partitions {
-				partition := kmsg.MetadataResponseTopicPartition{Partition: int32(n), Leader: p.Leader}
+				partition := kmsg.MetadataResponseTopicPartition{Partition: int32(n), Leader: p.Leader, Replicas: p.Replicas}
 				described.Partitions = append(described.Partitions, partition)
 			}
 		}

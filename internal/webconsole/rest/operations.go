@@ -9,6 +9,7 @@ import (
 
 	"github.com/quire-log/quire/internal/admin"
 	"github.com/quire-log/quire/internal/admin/manage"
+	"github.com/quire-log/quire/internal/admin/plan"
 	"github.com/quire-log/quire/internal/cluster/balancer"
 	"github.com/quire-log/quire/internal/metadata"
 )
@@ -173,29 +174,43 @@ type operationPlan struct {
 }
 
 func planOperation(c *call) (any, error) {
+	p, err := proposeOperation(c)
+	if err != nil {
+		return nil, err
+	}
+	return p.Details, nil
+}
+
+func proposeOperation(c *call) (*proposal, error) {
 	p, err := c.plan()
 	if err != nil {
 		return nil, err
 	}
 	obstacles, risks, err := c.blockers(p)
+	if err != nil {
+		return nil, err
+	}
 	r := p.ClusterReport
+	preview := plan.Operation(p.Operation, r, risks)
 	v := operationPlan{State: "ready", Absence: []obstacle{}, Brokers: []brokerShare{}, Moves: firstMoves(nil)}
-	if p.Stop != nil {
-		v.Says = []string{"This will " + manage.DescribeHandover(int32(p.broker), r) + ". No data moves.", "While it is stopped, the cluster " + manage.DescribeTolerance(r.Plan.Survives) + "."}
-	} else {
-		v.Says = append(p.Operation.Plan(r), manage.DescribeCost(r.Plan), manage.DescribeOutcome(r))
+	for _, line := range preview.Lines {
+		v.Says = append(v.Says, line.Text)
+	}
+	if p.Stop == nil {
 		v.Brokers, v.Moves, v.MoveCount = sharesOf(r), firstMoves(r.Plan.Moves), r.Plan.Partitions
 	}
 	switch {
 	case p.Operation.Running(r):
 		if v.State = "running"; p.Stop != nil {
-			obstacles, v.Absence = manage.StopObstacles(r), obstaclesOf(manage.Absence(int32(p.broker), r))
+			obstacles, v.Absence = manage.StopObstacles(r), obstaclesOf(manage.Absence(p.Node, r))
 		}
 	case !p.Needed(r):
-		v.State, v.Says = "idle", []string{p.Idle}
+		v.State, v.Says, preview.Lines, preview.Obstacle = "idle", []string{p.Idle}, nil, p.Idle
+	case len(obstacles) > 0:
+		preview.Obstacle = "it cannot start now"
 	}
 	v.Obstacles, v.Risks = obstaclesOf(obstacles), obstaclesOf(risks)
-	return v, err
+	return &proposal{Preview: preview, Details: v}, nil
 }
 
 func refuse(o balancer.Obstacle, otherwise string) error {

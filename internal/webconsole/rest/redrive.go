@@ -5,14 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"net/http"
-	"net/url"
 	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/quire-log/quire/internal/admin"
+	"github.com/quire-log/quire/internal/admin/plan"
 	"github.com/quire-log/quire/internal/admin/redrive"
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/security/acl"
@@ -51,39 +49,69 @@ func (c *call) redrive() (r redrive.Redrive, _ error) {
 	return r, c.reserveAbout(redriveBytes)
 }
 
+type redriveBody struct {
+	Ends   map[int32]int64 `json:"ends"`
+	Copies bool            `json:"copies"`
+	Skip   bool            `json:"skip"`
+}
+
 func planRedrive(c *call) (any, error) {
+	p, err := c.proposeSending(redriveBody{})
+	if err != nil {
+		return nil, err
+	}
+	return p.Details, nil
+}
+
+func proposeRedrive(c *call) (*proposal, error) {
+	var body redriveBody
+	if err := c.decode(&body); err != nil {
+		return nil, err
+	}
+	return c.proposeSending(body)
+}
+
+func (c *call) proposeSending(body redriveBody) (*proposal, error) {
 	r, err := c.redrive()
 	if err != nil {
 		return nil, err
 	}
-	plan := redrivePlan{OtherGroups: []string{}}
-	if plan.Report, err = r.Plan(c.ctx); err != nil {
+	r.Copies, r.Skip = body.Copies, body.Skip
+	v := redrivePlan{OtherGroups: []string{}}
+	if v.Report, err = r.PlanUpTo(c.ctx, body.Ends); err != nil {
 		return nil, withStatus(err)
 	}
-	for _, topic := range plan.Topics() {
-		commits := Request{Caller: c.request.Caller, Method: http.MethodGet, URL: Prefix + "/topics/" + url.PathEscape(topic) + "/groups"}
-		result, err := c.runPart(c.ctx, commits)
+	for _, topic := range v.Topics() {
+		positions, err := c.positionsIn(topic)
 		if err != nil {
 			return nil, err
 		}
-		positions := result.(groupsAnswer[admin.Position])
-		plan.Missing = append(plan.Missing, positions.Missing...)
+		v.Missing = append(v.Missing, positions.Missing...)
 		for _, p := range positions.Groups {
 			if p.Group != r.Group {
-				plan.OtherGroups = append(plan.OtherGroups, p.Group)
+				v.OtherGroups = append(v.OtherGroups, p.Group)
 			}
 		}
 	}
-	slices.Sort(plan.OtherGroups)
-	plan.OtherGroups = slices.Compact(plan.OtherGroups)
-	return plan, nil
+	slices.Sort(v.OtherGroups)
+	v.OtherGroups, body.Ends = slices.Compact(v.OtherGroups), v.Ends
+	others := plan.Readers{Groups: v.OtherGroups, Unknown: units.Some(v.Missing)}
+	p := &proposal{Preview: plan.Redrive(r, v.Report, others), Body: body, Details: v}
+	switch {
+	case v.Unfinished:
+		p.Sayf(plan.Plain, "There are more dead letters. Send them in another run.")
+	case v.IsEmpty() && r.Only != nil:
+		p.Obstacle = "this dead letter has been sent back or left out for good"
+	case v.IsEmpty():
+		p.Obstacle = "the group has no dead letters that have not been sent back"
+	case v.Held == v.Letters:
+		p.Obstacle = "none of these dead letters can be sent now, so they stay available"
+	}
+	return p, nil
 }
 
 func runRedrive(c *call) (any, error) {
-	var body struct {
-		Ends         map[int32]int64
-		Copies, Skip bool
-	}
+	var body redriveBody
 	r, err := c.redrive()
 	if err = cmp.Or(err, c.decode(&body)); err != nil {
 		return nil, err

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/admin/manage"
+	"github.com/quire-log/quire/internal/admin/plan"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/security/acl"
@@ -73,15 +74,15 @@ func previewReset(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	plan := offsetChanges{[]offsetChange{}}
+	changes := offsetChanges{[]offsetChange{}}
 	for _, row := range rows {
 		offset, ok := current[row.TopicPartition]
 		if !ok {
 			offset = -1
 		}
-		plan.Offsets = append(plan.Offsets, offsetChange{row.Topic, &row.Partition, &offset, &row.Offset})
+		changes.Offsets = append(changes.Offsets, offsetChange{row.Topic, &row.Partition, &offset, &row.Offset})
 	}
-	return plan, nil
+	return changes, nil
 }
 
 // resetKinds are the values of the parameter "to".
@@ -134,38 +135,99 @@ func (c *call) offsetsOf(topic string, timed bool, ms int64) ([]partitionOffsets
 	return list.Partitions, nil
 }
 
-func setOffsets(c *call) (any, error) {
+// askedChanges reads the body of a reset.
+func (c *call) askedChanges() (g *groupDetail, changes []manage.OffsetChange, err error) {
 	var body offsetChanges
-	removeMembers := c.flag("removeMembers")
-	g, err := c.askedGroup()
+	g, err = c.askedGroup()
 	if err = cmp.Or(err, c.invalid, c.decode(&body)); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	var plan []manage.OffsetChange
 	for _, o := range body.Offsets {
 		t, err := c.topicNamed(o.Topic, acl.Read)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		if o.Partition == nil || o.Offset == nil || *o.Offset < 0 || *o.Partition < 0 || int(*o.Partition) >= len(t.Partitions) {
-			return nil, badRequest("each entry of %s needs a partition from 0 to %d and an offset of 0 or more", t.Name, len(t.Partitions)-1)
+			const format = "each entry of %s needs a partition from 0 to %d and an offset of 0 or more"
+			return nil, nil, badRequest(format, t.Name, len(t.Partitions)-1)
 		}
 		row := client.PartitionOffset{TopicPartition: client.TopicPartition{Topic: t.Name, Partition: *o.Partition}, Offset: *o.Offset}
-		plan = append(plan, manage.OffsetChange{PartitionOffset: row, From: o.Current})
+		changes = append(changes, manage.OffsetChange{PartitionOffset: row, From: o.Current})
 	}
-	if removeMembers && g.Type != "share" && g.Type != "streams" && len(plan) > 0 {
-		return c.resetRunning(plan)
+	return g, changes, nil
+}
+
+// state returns what a plan needs of a group.
+func (g *groupDetail) state() plan.Group {
+	state := plan.Group{ID: g.ID, HasMembers: g.MemberCount > 0, Committed: map[client.TopicPartition]int64{}}
+	for _, l := range g.Offsets {
+		if l.Committed >= 0 {
+			state.Committed[client.TopicPartition{Topic: l.Topic, Partition: l.Partition}] = l.Committed
+		}
 	}
-	return c.resetStopped(g, plan)
+	return state
+}
+
+// rejoins reports whether the members can be made to rejoin.
+func (g *groupDetail) rejoins() bool { return g.Type != "share" && g.Type != "streams" }
+
+func proposeGroupDeletion(c *call) (*proposal, error) {
+	if err := c.require(acl.Delete, acl.Group, c.group()); err != nil {
+		return nil, err
+	}
+	g, err := c.askedGroup()
+	if err != nil {
+		return nil, err
+	}
+	p := &proposal{Preview: plan.GroupDeletion(g.state())}
+	if g.MemberCount > 0 {
+		p.Obstacle = "the group has members: stop them first"
+	} else if len(g.Missing) > 0 {
+		p.Sayf(plan.Warning, "It may have more offsets, because %s.", strings.Join(g.Missing, "; "))
+	}
+	return p, nil
+}
+
+func proposeReset(c *call) (*proposal, error) {
+	g, changes, err := c.askedChanges()
+	if err != nil {
+		return nil, err
+	}
+	reset, err := plan.MakeReset(c.ctx, c.clusterAdmin(), g.state(), changes)
+	if err != nil {
+		return nil, planFailure(err)
+	}
+	p := &proposal{Preview: reset.Preview(), Body: bodyOf(reset.Asked()), Details: reset}
+	if g.MemberCount > 0 && !g.rejoins() {
+		p.Obstacle = "stop the group’s members first"
+	}
+	p.applied = bodyOf(reset.Changes())
+	return p, nil
+}
+
+func bodyOf(changes []manage.OffsetChange) offsetChanges {
+	body := offsetChanges{[]offsetChange{}}
+	for _, c := range changes {
+		body.Offsets = append(body.Offsets, offsetChange{c.Topic, &c.Partition, c.From, &c.Offset})
+	}
+	return body
+}
+
+func setOffsets(c *call) (any, error) {
+	removeMembers := c.flag("removeMembers")
+	g, changes, err := c.askedChanges()
+	if err != nil {
+		return nil, err
+	}
+	if removeMembers && g.rejoins() && len(changes) > 0 {
+		return c.resetRunning(changes)
+	}
+	return c.resetStopped(g, changes)
 }
 
 // resetStopped resets a group that must have no members.
-func (c *call) resetStopped(g *groupDetail, plan []manage.OffsetChange) (any, error) {
-	committed := map[client.TopicPartition]int64{}
-	for _, l := range g.Offsets {
-		committed[client.TopicPartition{Topic: l.Topic, Partition: l.Partition}] = l.Committed
-	}
-	pending, err := manage.Pending(plan, committed)
+func (c *call) resetStopped(g *groupDetail, changes []manage.OffsetChange) (any, error) {
+	pending, err := manage.Pending(changes, g.state().Committed)
 	if err != nil && len(g.Missing) > 0 {
 		return nil, unavailable("the group's offsets are incomplete: %s", strings.Join(g.Missing, "; "))
 	} else if err != nil {
@@ -186,7 +248,7 @@ func (c *call) resetStopped(g *groupDetail, plan []manage.OffsetChange) (any, er
 }
 
 // resetRunning resets a consumer group as quire group reset does. Its members rejoin at the new offsets.
-func (c *call) resetRunning(plan []manage.OffsetChange) (any, error) {
+func (c *call) resetRunning(changes []manage.OffsetChange) (any, error) {
 	if err := c.require(acl.Read, acl.Group, c.group()); err != nil {
 		return nil, err
 	}
@@ -198,7 +260,7 @@ func (c *call) resetRunning(plan []manage.OffsetChange) (any, error) {
 		},
 		Warn: func(text string) { warnings = append(warnings, text) },
 	}
-	result, err := reset.Apply(c.ctx, plan, requestTimeout)
+	result, err := reset.Apply(c.ctx, changes, requestTimeout)
 	if refusal, ok := errors.AsType[*kerr.Error](err); ok {
 		return nil, kafkaError(refusal.Code, new(err.Error()))
 	} else if err != nil {

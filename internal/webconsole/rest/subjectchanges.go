@@ -6,8 +6,12 @@ import (
 	"math"
 	"net/http"
 	"net/url"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/sr"
+
+	"github.com/quire-log/quire/internal/admin/manage"
+	"github.com/quire-log/quire/internal/admin/plan"
 )
 
 // changedSubject returns the subject of the parameter name, and a client that has the caller's ACLs.
@@ -24,7 +28,7 @@ func (c *call) changedSubject() (string, *sr.Client, error) {
 	return name, api, err
 }
 
-// checkSchema says whether the schema of the body could be registered.
+// checkSchema says whether the schema of the body could be registered, and whether it is already.
 func checkSchema(c *call) (any, error) {
 	const asForRegistration = -2
 	name, api, err := c.changedSubject()
@@ -37,7 +41,19 @@ func checkSchema(c *call) (any, error) {
 	if err != nil {
 		return nil, changeFailure(err)
 	}
-	return map[string]any{"compatible": result.Is, "problems": append([]string{}, result.Messages...)}, nil
+	verdict := map[string]any{"compatible": result.Is, "problems": append([]string{}, result.Messages...)}
+	found, err := api.LookupSchema(c.ctx, name, proposed)
+	if manage.HasSchemaStatus(err, http.StatusNotFound) || manage.HasSchemaStatus(err, http.StatusUnprocessableEntity) {
+		return verdict, nil
+	} else if err != nil {
+		return nil, changeFailure(err)
+	}
+	versions, err := api.SubjectVersions(c.ctx, name)
+	if err != nil {
+		return nil, changeFailure(err)
+	}
+	verdict["existing"] = map[string]int{"version": found.Version, "latest": slices.Max(append(versions, found.Version))}
+	return verdict, nil
 }
 
 func registerSchema(c *call) (any, error) {
@@ -51,6 +67,22 @@ func registerSchema(c *call) (any, error) {
 		return nil, changeFailure(err)
 	}
 	return map[string]int{"version": added.Version, "id": added.ID}, nil
+}
+
+func proposeSchemaDeletion(c *call) (*proposal, error) {
+	version := int(c.number("version", 0, 1, math.MaxInt32))
+	name, api, err := c.changedSubject()
+	if err != nil {
+		return nil, err
+	}
+	versions, err := api.SubjectVersions(c.ctx, name)
+	if err != nil {
+		return nil, changeFailure(err)
+	}
+	if versions = slices.DeleteFunc(versions, func(v int) bool { return version != 0 && v != version }); len(versions) == 0 {
+		return nil, notFound("subject %.200q has no version %d", name, version)
+	}
+	return &proposal{Preview: plan.SchemaDeletion(name, versions, c.topicsThatValidate(name))}, nil
 }
 
 // deleteSchemas deletes a subject, or one version of it, softly. So its records can still be decoded.

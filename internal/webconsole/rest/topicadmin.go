@@ -2,12 +2,10 @@ package rest
 
 import (
 	"cmp"
-	"fmt"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/admin"
+	"github.com/quire-log/quire/internal/admin/declared"
 	"github.com/quire-log/quire/internal/base/units"
 )
 
@@ -38,14 +36,41 @@ func createTopic(c *call) (any, error) {
 	return done{}, kafkaError(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage)
 }
 
+func proposeTopicDeletion(c *call) (*proposal, error) {
+	p, err := c.planTopic(declared.Topic{Absent: true})
+	if err != nil {
+		return nil, err
+	}
+	return &proposal{Preview: p.Preview()}, nil
+}
+
 func deleteTopic(c *call) (any, error) {
 	req := kmsg.NewPtrDeleteTopicsRequest()
 	req.Topics = []kmsg.DeleteTopicsRequestTopic{{Topic: new(c.path("topic"))}}
+	if t := c.img.Topic(c.path("topic")); t != nil && c.query.Has("plan") { // spares one that was created since the check
+		req.Topics = []kmsg.DeleteTopicsRequestTopic{{TopicID: t.ID}}
+	}
 	resp, err := req.RequestWith(c.ctx, c.client)
 	if err != nil {
 		return nil, err
 	}
 	return done{}, kafkaError(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage)
+}
+
+func proposePartitions(c *call) (*proposal, error) {
+	var body struct{ Count int32 }
+	t, err := c.topic()
+	if err = cmp.Or(err, c.decode(&body)); err != nil {
+		return nil, err
+	}
+	if int(body.Count) <= len(t.Partitions) {
+		return nil, badRequest("the topic has %s, and the new total must be higher", units.Count(int64(len(t.Partitions)), "partition"))
+	}
+	p, err := c.planTopic(declared.Topic{Partitions: body.Count})
+	if err != nil {
+		return nil, err
+	}
+	return &proposal{Preview: p.Preview()}, nil
 }
 
 func addPartitions(c *call) (any, error) {
@@ -60,81 +85,4 @@ func addPartitions(c *call) (any, error) {
 		return nil, err
 	}
 	return done{}, kafkaError(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage)
-}
-
-// A cutPoint is where the log of a partition is to start.
-type cutPoint struct {
-	Partition int32 `json:"partition"`
-	Before    int64 `json:"before"`
-}
-
-// deleteRecords has each leader raise its log starts. A failure names the partitions that were not cut.
-func deleteRecords(c *call) (any, error) {
-	var body struct {
-		Partitions []cutPoint
-		TopicID    string // if it is not empty, that of the topic whose offsets the caller has seen
-	}
-	t, err := c.topic()
-	if err = cmp.Or(err, c.decode(&body)); err != nil {
-		return nil, err
-	}
-	if body.TopicID != "" && body.TopicID != t.ID.String() {
-		return nil, conflict("topic %s was deleted and created again since the preview; nothing was deleted", t.Name)
-	}
-	if admin.IsInternal(t.Name) {
-		return nil, badRequest("%s is an internal topic, and the brokers need its records", t.Name)
-	} else if len(body.Partitions) == 0 {
-		return nil, badRequest("expected partitions, each with the offset before which records are deleted")
-	}
-	own := kmsg.DeleteRecordsRequestTopic{Topic: t.Name}
-	for _, p := range body.Partitions {
-		if p.Partition < 0 || int(p.Partition) >= len(t.Partitions) || p.Before < 0 {
-			return nil, badRequest("expected a partition below %d and an offset from 0 on, got %d and %d", len(t.Partitions), p.Partition, p.Before)
-		} else if t.Partitions[p.Partition].Leader < 0 {
-			return nil, unavailable("%s-%d is offline, so nothing was deleted: leave it out, or try again when it has a leader", t.Name, p.Partition)
-		} else if t.Partitions[p.Partition].Leader == c.node.ID {
-			own.Partitions = append(own.Partitions, kmsg.DeleteRecordsRequestTopicPartition{Partition: p.Partition, Offset: p.Before})
-		}
-	}
-	defer c.detach()()
-	share := func() ([]kmsg.DeleteRecordsResponseTopicPartition, error) {
-		req := &kmsg.DeleteRecordsRequest{Topics: []kmsg.DeleteRecordsRequestTopic{own}, TimeoutMillis: int32((gatherTimeout / 2).Milliseconds())}
-		resp, err := req.RequestWith(c.ctx, c.client)
-		if err != nil {
-			return nil, err
-		}
-		return resp.Topics[0].Partitions, nil
-	}
-	return gather(c, t, share, func(results []kmsg.DeleteRecordsResponseTopicPartition, _ Gaps) (any, error) {
-		codes := map[int32]int16{}
-		for _, r := range results {
-			codes[r.Partition] = r.ErrorCode
-		}
-		var failed []int32
-		var cause error
-		for _, p := range body.Partitions {
-			if code, answered := codes[p.Partition]; code != 0 || !answered {
-				failed, cause = append(failed, p.Partition), cmp.Or(cause, whyNotCut(code))
-			}
-		}
-		if cause != nil {
-			return nil, fmt.Errorf("the deletion is confirmed for %d of %s, but not for %s: %w",
-				len(body.Partitions)-len(failed), units.Count(int64(len(body.Partitions)), "partition"), units.JoinIDs(failed, ", "), cause)
-		}
-		return done{}, nil
-	})
-}
-
-func whyNotCut(code int16) error {
-	switch code {
-	case 0:
-		return unavailable("the leader does not answer; try again")
-	case kerr.RequestTimedOut.Code:
-		return unavailable("a follower has not deleted its copy yet; try again")
-	case kerr.PolicyViolation.Code:
-		return kafkaError(code, new("the topic is being restored, or only compacted; add delete to its cleanup.policy, or erase keys"))
-	case kerr.OffsetOutOfRange.Code:
-		return kafkaError(code, new("the offset is above the high watermark; give a lower one"))
-	}
-	return kafkaError(code, nil)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/testing/clitest"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/quiretest"
 )
@@ -109,11 +110,14 @@ func TestAStalePlanIsNotApplied(t *testing.T) {
 	s.apply(t, "topics: {a: {}, b: {}}")
 	shorter, deletion := s.plan(t, "topics: {a: {retention: 1d}}"), s.plan(t, "topics: {b: {absent: true}}")
 	c.produce("admin", "a", 0)
-	must.Succeed(t, shorter.Recheck(t.Context()), deletion.Recheck(t.Context()))
+	recheck := func(shown *plan.Plan) error {
+		return must.Get(shown.Again(t.Context())).Preview().Check(shown.Preview().ID)
+	}
+	must.Succeed(t, recheck(shorter), recheck(deletion))
 
 	s.apply(t, "topics: {a: {absent: true}, b: {absent: true}}")
 	s.apply(t, "topics: {a: {}, b: {}}")
-	if err := deletion.Recheck(t.Context()); !errors.Is(err, plan.ErrStale) {
+	if err := recheck(deletion); !errors.Is(err, plan.ErrStale) {
 		t.Errorf("the plan for a topic that was created again: %v", err)
 	}
 	if err := deletion.Apply(t.Context()); err == nil {
@@ -121,9 +125,35 @@ func TestAStalePlanIsNotApplied(t *testing.T) {
 	}
 	shorter = s.plan(t, "topics: {a: {retention: 1d}}")
 	c.produce("admin", "a", 2*day)
-	if err := shorter.Recheck(t.Context()); !errors.Is(err, plan.ErrStale) {
+	if err := recheck(shorter); !errors.Is(err, plan.ErrStale) {
 		t.Errorf("a plan that had nothing to delete: %v", err)
 	}
+}
+
+func TestABrokerThatIsDownHasNotAgreed(t *testing.T) {
+	t.Parallel()
+	guardtest.Expect(t, guardtest.Kill...)
+	c := start(t, 3)
+	s := c.as("admin")
+	s.apply(t, "topics: {own: {retention: 1d}, plain: {}, table: {compact: true}}")
+	const reset, risk = "topics: {own: {retention: default}}", "! Broker 3 does not answer"
+	s.expect(t, reset, "not !", "not no answer")
+	c.Stop(3)
+	for text, want := range map[string]string{
+		reset:                              risk,
+		"cluster: {log.retention.ms: 60d}": risk, // its own file may say 90d
+		"topics: {table: {configs: {cleanup.policy: 'compact,delete'}}}": risk,
+		"cluster: {log.retention.ms: -1}":                                "not !",
+		"cluster: {message.max.bytes: 2MiB}":                             "not !",
+		"topics: {own: {retention: 2d}}":                                 "not !",
+		"topics: {plain: {retention: 8d}}":                               "not !",
+		"topics: {new: {replicas: 2}}":                                   "not !",
+	} {
+		s.expect(t, text, want, "Note: There is no answer from broker 3")
+	}
+	s.apply(t, "cluster: {log.retention.ms: 60d}")
+	s.expect(t, "cluster: {log.retention.ms: 70d}", "not !")
+	s.expect(t, "cluster: {log.retention.ms: default}", risk)
 }
 
 func TestAPlanNamesTheClientsThatItStops(t *testing.T) {

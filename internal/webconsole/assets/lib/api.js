@@ -11,11 +11,13 @@ export class ApiError extends Error {
   /**
    * @param {number} status 0 without a response @param {string} message
    * @param {boolean} unanswered the request may have been carried out, but its result has not come back
+   * @param {unknown} [plan] the new plan of a change that the confirmed one does not cover
    */
-  constructor(status, message, unanswered = false) {
+  constructor(status, message, unanswered = false, plan = undefined) {
     super(message);
     this.status = status;
     this.unanswered = unanswered;
+    this.plan = plan;
   }
 
   /** Whether the same request may succeed later. */
@@ -45,7 +47,7 @@ async function send(method, path, body, signal) {
     throw new ApiError(response.status, `The request failed with HTTP status ${response.status}.`, response.status >= 500); // of a proxy
   }
   if (response.status === 401 && !path.startsWith('/session')) dispatchEvent(new Event('quire:signed-out'));
-  if (!response.ok) throw new ApiError(response.status, result.error, result.unanswered);
+  if (!response.ok) throw new ApiError(response.status, result.error, result.unanswered, result.plan);
   return result;
 }
 
@@ -91,10 +93,11 @@ export async function pause(ms) {
  * Loads a route and polls it. The last data stays while another path loads, during a transient failure, and until a new login.
  * @template T
  * @param {string | null} path null loads nothing
- * @param {{every?: number, body?: unknown, version?: unknown}} [options] every: 0 ends with the first lasting answer for a path and version; a body is POSTed
+ * @param {{every?: number, body?: unknown, version?: unknown, method?: string}} [options]
+ * every: 0 ends with the first lasting answer for a path and version; a body is POSTed
  * @returns {Resource<T>}
  */
-export function useApi(path, { every = pollMs, body, version } = {}) {
+export function useApi(path, { every = pollMs, body, version, method = body ? 'POST' : 'GET' } = {}) {
   const key = JSON.stringify([path, body, version]);
   const [state, setState] = useState(/** @type {{data?: T, error?: ApiError, key?: string}} */ ({}));
   const [changes, setChanges] = useState(0);
@@ -108,7 +111,7 @@ export function useApi(path, { every = pollMs, body, version } = {}) {
       do {
         again = false;
         try {
-          const data = await send(body ? 'POST' : 'GET', path, body, signal);
+          const data = await send(method, path, body, signal);
           if (!signal.aborted) setState({ data, key });
         } catch (thrown) {
           const error = asApiError(thrown);

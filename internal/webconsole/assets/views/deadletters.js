@@ -1,24 +1,15 @@
 import { h } from 'preact';
 import { useState } from 'preact/hooks';
-import { request, useApi } from '../lib/api.js';
+import { request } from '../lib/api.js';
 import { asText, decode } from '../lib/bytes.js';
 import { count, plural, sum } from '../lib/format.js';
-import { checkbox, DialogForm, opens } from '../lib/forms.js';
+import { checkbox, opens } from '../lib/forms.js';
+import { planForm } from '../lib/plan.js';
 import { groupPath, recordPath, withParams } from '../lib/router.js';
-import { button, html, loaded, notice } from '../lib/widgets.js';
+import { button, html, notice } from '../lib/widgets.js';
 
-/** @import { Resource } from '../lib/api.js' */
 /** @typedef {{topic: string, partition: number, offset: number}} Position */
 /** @typedef {{group: string, topic: string, partition: number, offset: number}} Origin */
-
-const groupsShown = 10;
-
-/** @param {string[]} groups */
-function othersNotice(groups) {
-  if (groups.length === 0) return html`<p>No other group that you may describe has offsets there.</p>`;
-  const more = groups.length > groupsShown ? ` and ${count(groups.length - groupsShown)} more` : '';
-  return notice(`These other groups will get the records again: ${groups.slice(0, groupsShown).join(', ')}${more}.`, 'warn');
-}
 
 /** @param {string[]} first @param {number} all */
 const named = (first, all) => first.join(', ') + (all > first.length ? ` and ${count(all - first.length)} more` : '');
@@ -27,51 +18,41 @@ const named = (first, all) => first.join(', ') + (all > first.length ? ` and ${c
 const goneNotice = ({ gone, firstGone }) =>
   gone > 0 && notice(`The original is gone for ${plural(gone, 'dead letter')}: ${named(firstGone, gone)}.`, 'warn');
 
-/** @param {string} verb @param {Api.LeftOut} left */
-const leftOutNotice = (verb, left) =>
-  notice(`${verb} ${plural(left.count, 'dead letter')} ${left.cause}: ${named(left.first, left.count)}.`, 'warn');
+/** @param {Api.LeftOut} left */
+const leftOutNotice = (left) => notice(`Left out ${plural(left.count, 'dead letter')} ${left.cause}: ${named(left.first, left.count)}.`, 'warn');
 
-/** @param {number} held */
-const heldNote = (held) => held > 0 && html`<p>A later run can still send ${plural(held, 'dead letter')}.</p>`;
+/** @param {Api.Redrive[]} steps @param {() => void} close */
+function outcome(steps, close) {
+  const last = steps[steps.length - 1]; // each step looks at the held dead letters again
+  const leftOut = steps.flatMap((step) => step.leftOut.filter((left) => !left.held || step === last));
+  const sent = sum(steps, (step) => step.sent);
+  return html`<div class="stack">${sent > 0 ? notice(`Sent ${plural(sent, 'record')} back.`, 'ok') : notice('No record was sent back.', 'warn')}
+    ${leftOut.map(leftOutNotice)}${goneNotice(last)}
+    ${last.held > 0 && html`<p>A later run can still send ${plural(last.held, 'dead letter')}.</p>`}
+    <div class="actions end">${button('Done', close, 'primary')}</div></div>`;
+}
 
 /** @param {{id: string, only?: Position, close: () => void}} props only is the one dead letter to send */
 function Redrive({ id, only, close }) {
   const path = withParams(groupPath(id, '/redrive'), only ?? {});
-  /** @type {Resource<Api.RedrivePlan>} */
-  const plan = useApi(path, { every: 0 });
   const [copies, setCopies] = useState(false);
+  const [skip, setSkip] = useState(false);
   const [steps, setSteps] = useState(/** @type {Api.Redrive[]} */ ([]));
-  async function submit() {
-    /** @type {Api.Redrive[]} */
-    const done = [];
-    do done.push(await request('POST', path, { ends: plan.data?.ends, copies }));
-    while (done[done.length - 1].unfinished);
-    setSteps(done);
+  /** The confirmation covers the further steps, which end where the plan has ended. @param {Api.Redrive} first @param {Api.Proposal<Api.RedrivePlan>} plan */
+  async function done(first, plan) {
+    const all = [first];
+    while (all[all.length - 1].unfinished) all.push(await request('POST', path, plan.body));
+    setSteps(all);
   }
-  if (steps.length > 0) {
-    const last = steps[steps.length - 1]; // each step looks at the held dead letters again
-    const leftOut = steps.flatMap((step) => step.leftOut.filter((left) => !left.held || step === last));
-    return html`<div class="stack">${notice(`Sent ${plural(sum(steps, (step) => step.sent), 'record')} back.`, 'ok')}
-      ${leftOut.map((left) => leftOutNotice('Left out', left))}${goneNotice(last)}${heldNote(last.held)}
-      <div class="actions end">${button('Done', close, 'primary')}</div></div>`;
-  }
-  /** @param {Api.Redrive} p */
-  const isEmpty = (p) => Object.keys(p.records).length === 0 && p.gone === 0 && p.leftOut.length === 0 && !p.unfinished;
-  const nothing = only
-    ? 'This dead letter has been sent back or left out for good.'
-    : 'The group has no dead letters that have not been sent back.';
-  /** @param {Api.RedrivePlan} p */
-  const preview = (p) => isEmpty(p) ? html`<p>${nothing}</p>` : [
-    Object.entries(p.records).map(([topic, n]) =>
-      html`<p>This sends <b>${plural(n, 'record')}</b> back to <b>${topic}</b>, with the original key, value and headers.</p>`),
-    goneNotice(p),
-    Object.keys(p.copies).length > 0 &&
-      checkbox(`Send the copies in ${count(sum(Object.values(p.copies), (n) => n))} of them`, copies, setCopies),
-    p.leftOut.map((left) => leftOutNotice('This leaves out', left)), !copies && heldNote(p.held),
-    othersNotice(p.otherGroups), p.unfinished && notice('There are more dead letters. Send them in another run.'),
-  ];
-  return h(DialogForm, { close, stays: true, confirm: 'Send back', submit,
-    body: loaded(plan, preview), blocked: !plan.data || isEmpty(plan.data) });
+  if (steps.length > 0) return outcome(steps, close);
+  return planForm({
+    close, done, stays: true, confirm: 'Send back', change: { method: 'POST', path, body: { copies, skip } },
+    show: ({ details }, lines) => [
+      lines,
+      (copies || Object.keys(details.copies).length > 0) && checkbox('If the original is gone, send the dead letter’s copy', copies, setCopies),
+      (skip || details.held > 0) && checkbox('Give up those that cannot be sent now', skip, setSkip),
+    ],
+  });
 }
 
 /** @param {string} id of a share group with a dead-letter topic */

@@ -1,10 +1,11 @@
 import { h } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { asApiError, request, useApi } from '../lib/api.js';
+import { asApiError, query, useApi } from '../lib/api.js';
 import { decode, encode, hex } from '../lib/bytes.js';
-import { count, plural, sentence, sum, time, unknown } from '../lib/format.js';
-import { ask, checkTyped, choice, DialogForm, field, Modal, positionField, positionOf, select, tick, typedField, withValues } from '../lib/forms.js';
-import { param, partitionPath, topicPath, withParams } from '../lib/router.js';
+import { count, plural, sentence, time, unknown } from '../lib/format.js';
+import { checkbox, choice, field, Modal, opens, positionField, positionOf, select, withValues } from '../lib/forms.js';
+import { planForm } from '../lib/plan.js';
+import { param, partitionPath, topicPath } from '../lib/router.js';
 import { button, card, code, gaps, html, loaded, muted, notice, table } from '../lib/widgets.js';
 import { isCopy } from './mirror.js';
 
@@ -12,55 +13,34 @@ import { isCopy } from './mirror.js';
 
 const limits = [['time', 'Before a time'], ['offset', 'Before an offset'], ['all', 'All records']];
 
-/**
- * What it shows is what is deleted: records that arrive meanwhile stay.
- * @param {{name: string, id: string, partition: string, limit: string, at: number, close: () => void}} props
- */
-function Cut({ name, id, partition, limit, at, close }) {
-  const [topicId] = useState(id); // of the topic whose offsets are shown
-  /** @type {Resource<Api.Offsets>} */
-  const offsets = useApi(withParams(`${topicPath(name)}/offsets`, { timestamp: limit === 'time' ? at : undefined }), { every: 0 });
-  /** @type {Resource<Api.Commits>} */
-  const commits = useApi(`${topicPath(name)}/groups`, { every: 0 });
-  const cuts = (offsets.data?.partitions ?? []).filter((p) => partition === '' || p.partition === Number(partition))
-    .map((p) => ({ ...p, before: limit === 'offset' ? Math.min(at, p.latest) : p.atTime })).filter((p) => p.before > p.earliest);
-  const passed = limit === 'offset' ? cuts.filter((p) => at > p.latest) : [];
-  const tooHigh = passed.length > 0 && passed.length === cuts.length;
-  const befores = new Map(cuts.map((p) => [p.partition, p.before]));
-  const behind = [...new Set(commits.data?.groups.filter((c) => c.offset < (befores.get(c.partition) ?? 0)).map((c) => c.group))];
-  return h(DialogForm, {
-    close, confirm: 'Delete', danger: true, blocked: cuts.length === 0 || tooHigh,
-    body: loaded(offsets, () => cuts.length === 0 ? notice('No record is before that position. Choose a later one.')
-    : tooHigh ? notice(`Offset ${count(at)} is beyond the end, which is ${count(cuts.reduce((end, p) => Math.max(end, p.latest), 0))}. Correct it, or choose All records.`, 'bad') : [
-      passed.length > 0 && notice(`That offset is beyond the end of ${plural(passed.length, 'partition')}, where all records are deleted.`, 'warn'),
-      html`<p>This deletes ${plural(sum(cuts, (p) => p.before - p.earliest), 'offset')} from ${plural(cuts.length, 'partition')}, on every replica. It cannot be undone.</p>`,
-      html`<div class="card short" tabindex="0">${table('Records to delete', cuts, [
-        ['Partition', (p) => p.partition], ['Deleted', (p) => count(p.before - p.earliest), 'num'], ['New start', (p) => count(p.before), 'num'], ['Kept', (p) => count(p.latest - p.before), 'num'],
-      ])}</div>`,
-      behind.length > 0 && notice(`Not all of them were read by ${behind.slice(0, 5).join(', ')}${behind.length > 5 ? ` and ${behind.length - 5} more groups` : ''}.`, 'warn'),
-      typedField('topic’s name'),
-    ]),
-    async submit(values) {
-      checkTyped(values, name);
-      const partitions = cuts.map((p) => ({ partition: p.partition, before: p.before }));
-      await request('POST', `${topicPath(name)}/delete-records`, { topicId, partitions });
-    },
-  });
-}
+/** @param {Api.Proposal<Api.Trim>} plan @param {import('../lib/widgets.js').Content} lines */
+const trimView = ({ details, obstacle }, lines) => [
+  lines,
+  !obstacle && html`<div class="card short" tabindex="0">${table('Records to delete', details.partitions, [
+    ['Partition', (p) => p.partition], ['Deleted', (p) => count(p.deleted), 'num'],
+    ['New start', (p) => count(p.newStartOffset), 'num'], ['Kept', (p) => count(p.kept), 'num'],
+  ])}</div>`,
+];
 
 /** @param {Api.Topic} topic */
-function DeleteRecords({ name, id, partitionList, cleanupPolicy }) {
+function DeleteRecords({ name, partitionList, cleanupPolicy }) {
   const [partition, setPartition] = useState('');
   const [limit, setLimit] = useState('time');
-  const [at, setAt] = useState(/** @type {number | null} */ (null));
-  const close = () => setAt(null);
+  const [position, setPosition] = useState(/** @type {object | null} */ (null));
+  const close = () => setPosition(null);
   if (cleanupPolicy === 'compact') return card('Delete records', html`<p class="body">This topic is only compacted, so its oldest records cannot be deleted. Erase keys, or add delete to its ${code('cleanup.policy')}.</p>`);
-  return card('Delete records', html`<form class="toolbar" onSubmit=${withValues((values) => setAt(Number(positionOf(limit, values))))}>
+  const preview = withValues((values) => setPosition({
+    ...partition !== '' && { partition: Number(partition) }, ...limit !== 'all' && { [limit]: Number(positionOf(limit, values)) },
+  }));
+  return card('Delete records', html`<form class="toolbar" onSubmit=${preview}>
       ${select('Partition', partition, [['', 'All'], ...partitionList.map((p) => [`${p.partition}`, `${p.partition}`])], setPartition)}
       ${select('Delete', limit, limits, setLimit)}${limit !== 'all' && positionField(limit, '')}
       <button>Preview</button>
     </form>
-    ${at !== null && h(Modal, { title: `Delete records of ${name}?`, close }, h(Cut, { name, id, partition, limit, at, close }))}`,
+    ${position && h(Modal, { title: `Delete records of ${name}?`, close }, planForm({
+    close, confirm: 'Delete', danger: true, show: trimView, typed: ['topic’s name', name],
+    change: { method: 'POST', path: `${topicPath(name)}/delete-records`, body: { position } },
+  }))}`,
   muted('The oldest records of a partition'));
 }
 
@@ -78,7 +58,7 @@ function useScan() {
     (async () => {
       for (let resume; !controller.signal.aborted;) {
         /** @type {T & {resume?: {progress: string}}} */
-        const result = await request('POST', job.path, { ...job.body, resume }, controller.signal);
+        const result = await query(job.path, { ...job.body, resume }, controller.signal);
         if (!(resume = result.resume)) return setState({ result });
         setState({ progress: resume.progress });
       }
@@ -106,8 +86,27 @@ const reportView = ({ erased, copies, unreached = [] }) => [
 
 const noRecordHasIt = 'If you expected records, check the key and its format, or open a record and choose Erase this key.';
 
+/** @param {{topic: Api.Topic, keyBytes: string, found: Api.KeyCount, done: () => void, close: () => void}} props */
+function EraseForm({ topic: { name, cleanupPolicy, mirror, allowed }, keyBytes, found, done, close }) {
+  const [tombstone, setTombstone] = useState(false);
+  const { records, forms = [], missing } = found;
+  /** @param {Api.KeyForm} form */
+  const erased = ({ key, keySchema, partitions }) => ({ key, keySchema, tombstones: tombstone ? partitions : [] });
+  const body = { ...erased({ ...found, key: keyBytes }), forms: forms.map(erased) };
+  const offersTombstone = cleanupPolicy?.includes('compact') && allowed.includes('Write') && !mirror && !missing && records > 0;
+  return planForm({
+    close, done, confirm: 'Erase', counted: found.plan, typed: ['topic’s name', name],
+    change: { method: 'POST', path: `${topicPath(name)}/erasures`, body },
+    show: (_, lines) => html`${lines}<p>The brokers finish it even if you close this page.</p>
+      ${records === 0 && notice(noRecordHasIt, 'warn')}
+      ${offersTombstone && html`<div>${checkbox('Then write a tombstone', tombstone, setTombstone)}
+        <small>It tells consumers to drop their copy, but holds the key until delete.retention.ms has passed.</small></div>`}`,
+  });
+}
+
 /** @param {Api.Topic} topic */
-function Erase({ name, cleanupPolicy, mirror, allowed }) {
+function Erase(topic) {
+  const { name } = topic;
   const path = `${topicPath(name)}/erasures`;
   /** @type {Resource<{erasures: Api.Erasure[]}>} */
   const list = useApi(path);
@@ -130,21 +129,13 @@ function Erase({ name, cleanupPolicy, mirror, allowed }) {
     }
   });
   /** @param {Api.KeyCount} found */
-  const eraseButton = ({ records, partitions, keySchema, forms = [], missing }) => ask('Erase', {
-    title: `Erase this key from ${name}?`, confirm: 'Erase', danger: true,
-    body: html`<p>This removes ${missing && 'at least '}${plural(records, 'record')}, and any that get this key until you confirm, from all replicas and the remote store. It cannot be undone or cancelled. The brokers finish it even if you close this page.</p>
-      ${records === 0 && notice(noRecordHasIt, 'warn')}
-      ${cleanupPolicy?.includes('compact') && allowed.includes('Write') && !mirror && !missing && records > 0 && html`<div>${tick('Then write a tombstone', 'tombstone')}
-        <small>It tells consumers to drop their copy, but holds the key until delete.retention.ms has passed.</small></div>`}
-      ${typedField('topic’s name')}`,
-    async submit(values) {
-      checkTyped(values, name);
-      const encoded = forms.map((f) => ({ key: f.key, keySchema: f.keySchema, tombstones: values.tombstone ? f.partitions : [] }));
-      await request('POST', path, { key, keySchema, tombstones: values.tombstone ? partitions : [], forms: encoded });
+  const eraseButton = (found) => opens('Erase', `Erase this key from ${name}?`, (close) => h(EraseForm, {
+    topic, keyBytes: key, found, close,
+    done() {
       counting.setJob(null);
       scan();
     },
-  }, 'danger');
+  }), 'danger');
   const found = counting.result;
   return [
     card('Erase a key', html`<form key=${given} class="toolbar" onSubmit=${submit} onInput=${() => counting.setJob(null)}>

@@ -1,9 +1,9 @@
 import { h } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { request, useApi } from '../lib/api.js';
+import { useApi } from '../lib/api.js';
 import { Chart, countSteps } from '../lib/chart.js';
 import { count, plural, time } from '../lib/format.js';
-import { ask } from '../lib/forms.js';
+import { askWithPlan } from '../lib/plan.js';
 import { groupPath, navigate, partitionPath } from '../lib/router.js';
 import { badge, bar, card, code, heading, html, link, loaded, muted, notice, pageOf, pager, stats, table, tabs } from '../lib/widgets.js';
 import { redriveButton } from './deadletters.js';
@@ -71,10 +71,8 @@ function HeldBack({ id }) {
 }
 
 /** @param {string} id */
-const deleteButton = (id) => ask('Delete group', {
-  title: `Delete ${id}?`, confirm: 'Delete', danger: true,
-  body: html`<p>This deletes the group’s committed offsets. It cannot be undone. The group must have no members.</p>`,
-  submit: () => request('DELETE', groupPath(id)).then(() => navigate('/groups')),
+const deleteButton = (id) => askWithPlan('Delete group', {
+  title: `Delete ${id}?`, confirm: 'Delete', danger: true, change: { method: 'DELETE', path: groupPath(id) }, done: () => navigate('/groups'),
 }, 'danger');
 
 /** @param {{id: string, tab: string}} props */

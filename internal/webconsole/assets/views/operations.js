@@ -4,7 +4,8 @@ import { useRef, useState } from 'preact/hooks';
 import { access, may } from '../lib/access.js';
 import { request, useApi } from '../lib/api.js';
 import { count, plural, sentence, size } from '../lib/format.js';
-import { ask, checkTyped, DialogForm, field, opens, tick, typedField, useSettled, withValue } from '../lib/forms.js';
+import { ask, field, opens, tick, withValue } from '../lib/forms.js';
+import { planForm } from '../lib/plan.js';
 import { navigate, withParams } from '../lib/router.js';
 import { bar, card, empty, html, link, loaded, muted, notice, table, withCommands } from '../lib/widgets.js';
 
@@ -27,10 +28,10 @@ const moveTable = (label, moves, total) => html`${table(label, moves, [
 /** @param {keyof Api.Share} part @param {(n: number) => string} format @returns {(b: Api.BrokerShare) => string} */
 const change = (part, format) => (b) => [...new Set([format(b.now[part]), format(b.after[part])])].join(' → ');
 
-/** @param {Api.Plan} plan */
-const planDetails = ({ state, says, brokers, moves, moveCount, ...plan }) => state === 'idle' ? notice(says[0], 'ok') : [
+/** @param {Api.Proposal<Api.Plan>} proposal */
+const planDetails = ({ lines = [], details: { state, says, brokers, moves, moveCount, ...plan } }) => state === 'idle' ? notice(says[0], 'ok') : [
   state === 'running' && notice('This is under way already. Confirming only changes its throttle.'),
-  obstacles(plan.obstacles, 'bad'), html`<ul class="steps">${says.map((text) => html`<li>${text}</li>`)}</ul>`,
+  obstacles(plan.obstacles, 'bad'), html`<ul class="steps">${lines.map(({ text }) => html`<li>${text}</li>`)}</ul>`,
   brokers.length > 0 && html`<div class="card">${table('Brokers now and afterwards', brokers, [
     ['Broker', (b) => b.id], ['Replicas', change('replicas', count), 'num'], ['Leaders', change('leaders', count), 'num'], ['Size', change('bytes', size), 'num'],
   ])}</div>`,
@@ -43,26 +44,16 @@ function Start({ subject, confirm, close, about, least }) {
   const { kind, broker } = subject;
   const [factor, setFactor] = useState(String(subject.factor ?? ''));
   const [throttle, setThrottle] = useState('');
-  const asked = { ...subject, factor, throttle };
-  const path = useSettled(pathOf(asked));
-  /** @type {Resource<Api.Plan>} */
-  const resource = useApi(path);
-  const plan = resource.current && path === pathOf(asked) && !resource.error ? resource.data : undefined;
   const removes = kind === 'decommission';
-  return h(DialogForm, {
-    close, confirm, danger: removes || Number(factor) < Number(subject.factor), blocked: !plan || plan.state === 'idle' || plan.state === 'ready' && plan.obstacles.length > 0,
-    body: html`${about && html`<p>${about}</p>`}
+  return planForm({
+    close, confirm, danger: removes || Number(factor) < Number(subject.factor), show: planDetails,
+    change: { method: 'POST', path: pathOf({ ...subject, factor, throttle }) }, params: ({ force }) => ({ force: force && 'true' }),
+    typed: removes ? ['broker’s id', String(broker)] : undefined, done: () => removes && navigate('/brokers'),
+    inputs: html`${about && html`<p>${about}</p>`}
       ${kind !== 'maintenance' && html`<div class="row wide">
         ${subject.factor && field(`Replication factor (now ${subject.factor})`, { type: 'number', required: true, min: least, value: factor, onInput: withValue(setFactor) })}
         ${field('Throttle per broker and second', { value: throttle, placeholder: 'Cluster default, or such as 100MiB', onInput: withValue(setThrottle) })}
-      </div>`}
-      <div class="stack preview">${loaded(resource, planDetails)}</div>
-      ${removes && typedField('broker’s id')}`,
-    async submit(values) {
-      if (removes) checkTyped(values, String(broker));
-      await request('POST', pathOf({ ...asked, force: values.force && 'true' }));
-      if (removes) navigate('/brokers');
-    },
+      </div>`}`,
   });
 }
 

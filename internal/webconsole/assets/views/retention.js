@@ -1,10 +1,12 @@
 import { h } from 'preact';
-import { request, useApi } from '../lib/api.js';
+import { useApi } from '../lib/api.js';
 import { Chart, timeSteps } from '../lib/chart.js';
-import { count, duration, plural, relative, sentence, size, sum } from '../lib/format.js';
-import { ask, withValue } from '../lib/forms.js';
-import { groupPath, param, setParams, topicPath, withParams } from '../lib/router.js';
+import { count, duration, plural, relative, sentence, size } from '../lib/format.js';
+import { withValue } from '../lib/forms.js';
+import { askWithPlan } from '../lib/plan.js';
+import { groupPath, param, setParams, withParams } from '../lib/router.js';
 import { badge, button, card, code, empty, html, link, loaded, muted, notice, pageOf, pager, stats, table } from '../lib/widgets.js';
+import { configChange } from './configs.js';
 import { legend, offsetsOf, strip } from './ruler.js';
 
 const settings = ['retention.ms', 'segment.ms'];
@@ -29,20 +31,16 @@ function ageChart({ age, retentionMs, segmentMs, exact, checkIntervalMs }) {
   return h(Chart, { label: sentence(age.says), series: ['Oldest record', 'retention.ms'], points, steps: timeSteps, format: duration, formatX: duration });
 }
 
-/** @param {string} topic @param {Api.Retention} r @param {boolean} current */
-function whatIfCard(topic, r, current) {
+/** @param {string} topic @param {Api.Retention} r */
+function whatIfCard(topic, r) {
   const changes = Object.entries(whatIf());
-  const going = r.segments.filter((s) => s.goesBy);
   return card('What if', html`<div class="body stack">
     ${slider('retention.ms', r.retentionMs, [...timeSteps, -1])}${!r.exact && slider('segment.ms', r.segmentMs, timeSteps)}
     <p class="muted">${sentence(r.age.says)}</p>
     <div class="actions">
-      ${ask('Apply to topic', {
-    title: `Change the retention of ${topic}?`, confirm: 'Apply', danger: true,
-    body: html`${changes.map(([key, value]) => html`<p>${code(`${key}=${value}`)} (${duration(Number(value))})</p>`)}
-          ${notice(`This applies to every partition. In this one, the next check deletes ${plural(going.length, 'segment')} with ${size(sum(going, (s) => s.bytes))}.`, 'warn')}`,
-    submit: () => request('PATCH', `${topicPath(topic)}/configs`, whatIf()).then(discard),
-  }, '', changes.length === 0 || !current)}
+      ${askWithPlan('Apply to topic', {
+    title: `Change the retention of all partitions of ${topic}?`, confirm: 'Apply', done: discard, ...configChange(topic, whatIf()),
+  }, '', changes.length === 0)}
       ${button('Discard', discard, '', changes.length === 0)}
     </div>
   </div>`, changes.length > 0 ? badge('Preview, not applied', 'warn') : muted('The topic’s current values'));
@@ -95,7 +93,7 @@ export function Retention({ topic, path }) {
       ${r.hold && holdCard(r.hold, r.now)}
       ${r.remote && tiers(r.remote, r.now)}
       ${r.cleanupPolicy.includes('delete') && html`<div class="columns">
-        ${whatIfCard(topic, r, resource.current)}${card('Age of the oldest record', ageChart(r), muted('Upper bound under steady traffic'))}
+        ${whatIfCard(topic, r)}${card('Age of the oldest record', ageChart(r), muted('Upper bound under steady traffic'))}
       </div>`}
       ${scheduleCard(r)}`;
   });

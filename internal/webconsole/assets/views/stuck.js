@@ -1,10 +1,11 @@
 import { h } from 'preact';
 import { useState } from 'preact/hooks';
 import { count, duration, plural, sentence } from '../lib/format.js';
-import { DialogForm, Modal } from '../lib/forms.js';
+import { Modal } from '../lib/forms.js';
+import { planForm } from '../lib/plan.js';
 import { recordPath } from '../lib/router.js';
 import { button, card, html, link, muted, notice, table } from '../lib/widgets.js';
-import { mustStop, rebalanceNotice, setOffsets } from './reset.js';
+import { settingOffsets } from './reset.js';
 
 const shownMax = 10;
 
@@ -26,13 +27,12 @@ const canSkip = (s) => s.cause !== 'paused';
 function SkipDialog({ group, record, close, skipped }) {
   const { topic, partition, committed, offset } = record;
   const passesOthers = record.cause === 'retries' && offset > Math.max(committed, record.unread.logStartOffset);
-  return h(Modal, { title: `Skip offset ${offset} of ${nameOf(record)}?`, close }, h(DialogForm, {
-    close, confirm: 'Skip', danger: true, blocked: mustStop(group),
-    body: html`<p>${group.id} will never process this record, which stays in the topic. The other partitions are left alone.</p>
+  return h(Modal, { title: `Skip offset ${offset} of ${nameOf(record)}?`, close }, planForm({
+    close, confirm: 'Skip',
+    inputs: html`<p>${group.id} will never process this record, which stays in the topic. The other partitions are left alone.</p>
       ${passesOthers && html`<p>The consumer has got past the records before it, so those are committed too.</p>`}
-      <p>Read the consumer’s log first: it may be failing on a later record of the same batch.</p>
-      ${mustStop(group) ? notice('Stop the group’s members first.', 'warn') : group.memberCount > 0 && rebalanceNotice()}`,
-    submit: () => setOffsets(group, [{ topic, partition, current: committed, offset: offset + 1 }]).then(skipped),
+      <p>Read the consumer’s log first: it may be failing on a later record of the same batch.</p>`,
+    ...settingOffsets(group.id, [{ topic, partition, current: committed, offset: offset + 1 }], skipped),
   }));
 }
 

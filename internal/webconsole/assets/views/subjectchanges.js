@@ -1,14 +1,15 @@
 import { h } from 'preact';
 import { useState } from 'preact/hooks';
-import { request } from '../lib/api.js';
+import { query, request } from '../lib/api.js';
 import { sentence } from '../lib/format.js';
-import { ask, checkTyped, choice, field, opens, pairs, select, typedField, useAction, valuesOf, withValues } from '../lib/forms.js';
+import { ask, choice, field, opens, pairs, select, useAction, valuesOf, withValues } from '../lib/forms.js';
 import { menu } from '../lib/menu.js';
+import { askWithPlan } from '../lib/plan.js';
 import { navigate, subjectPath, withParams } from '../lib/router.js';
 import { button, html, notice } from '../lib/widgets.js';
 
 /** @import { Values } from '../lib/forms.js' */
-/** @typedef {{compatible: boolean, problems: string[]}} Verdict */
+/** @typedef {{compatible: boolean, problems: string[], existing?: {version: number, latest: number}}} Verdict */
 
 /** @type {Record<string, string>} */
 export const typeNames = { AVRO: 'Avro', JSON: 'JSON Schema', PROTOBUF: 'Protobuf' };
@@ -22,6 +23,11 @@ const referencesOf = (text) => pairs(text).map(([name, target]) => {
   return { name, subject: parts[1], version: Number(parts[2]) };
 });
 
+/** @param {{version: number, latest: number}} existing */
+const existingNotice = ({ version, latest }) => notice(version === latest
+  ? `Nothing is registered, because this schema already is version ${version}, the latest.`
+  : `Nothing is registered, because this schema already is version ${version}. Version ${latest} stays the latest until you delete it.`, 'warn');
+
 /** @param {{from?: Api.SubjectVersion, close: () => void}} props from is the version with which the form begins */
 function RegisterForm({ from, close }) {
   const [schemaType, setType] = useState(from?.type ?? 'AVRO');
@@ -32,8 +38,8 @@ function RegisterForm({ from, close }) {
     const name = from?.subject ?? values.subject.trim();
     const body = { schemaType, schema: values.schema, references: referencesOf(values.references) };
     /** @type {Verdict} */
-    const checked = await request('POST', withParams('/subject/check', { name }), body);
-    if (!registers || !checked.compatible) return setVerdict(checked);
+    const checked = await query(withParams('/subject/check', { name }), body);
+    if (!registers || !checked.compatible || checked.existing) return setVerdict(checked);
     const { version } = /** @type {{version: number}} */ (await request('POST', withParams('/subject', { name }), body));
     close();
     navigate(subjectPath(name, version));
@@ -51,7 +57,7 @@ function RegisterForm({ from, close }) {
     </div>
     ${field('Definition', { name: 'schema', rows: 14, required: true, defaultValue: from?.schema }, 'textarea')}
     ${field('References, one name=subject:version per line', { name: 'references', rows: 2, defaultValue: references }, 'textarea')}
-    ${verdict?.compatible && notice('This schema can be registered.', 'ok')}
+    ${verdict?.existing ? existingNotice(verdict.existing) : verdict?.compatible && notice('This schema can be registered.', 'ok')}
     ${verdict?.problems.map((problem) => notice(sentence(problem), 'bad'))}${failure}
     <div class="actions end">
       ${button('Cancel', close)}<button type="button" aria-disabled=${busy} onClick=${check}>Check</button>
@@ -62,9 +68,8 @@ function RegisterForm({ from, close }) {
 
 export const registerButton = () => opens('Register a schema', 'Register a schema', (close) => h(RegisterForm, { close }), 'primary');
 
-/** @param {string[] | undefined} topics */
-const afterDeletion = (topics) => html`<p>Existing records can still be decoded. A topic with schema validation refuses new records by a deleted version.</p>
-  ${topics && notice(`This can stop the producers of ${topics.join(', ')}.`, 'bad')}`;
+/** @param {unknown} _ @param {import('../lib/widgets.js').Content} lines */
+const afterDeletion = (_, lines) => [lines, html`<p>Existing records can still be decoded.</p>`];
 
 /** @param {Api.SubjectVersion} v */
 const levelButton = ({ subject: name, compatibility }) => ask('Change compatibility', {
@@ -74,23 +79,15 @@ const levelButton = ({ subject: name, compatibility }) => ask('Change compatibil
 });
 
 /** @param {Api.SubjectVersion} v */
-const deleteVersionButton = ({ subject: name, version, validatedTopics }) => ask('Delete this version', {
-  title: `Delete version ${version} of ${name}?`, confirm: 'Delete', danger: true, body: afterDeletion(validatedTopics),
-  async submit() {
-    await request('DELETE', withParams('/subject', { name, version }));
-    navigate(subjectPath(name));
-  },
+const deleteVersionButton = ({ subject: name, version }) => askWithPlan('Delete this version', {
+  title: `Delete version ${version} of ${name}?`, confirm: 'Delete', danger: true, show: afterDeletion,
+  change: { method: 'DELETE', path: withParams('/subject', { name, version }) }, done: () => navigate(subjectPath(name)),
 }, 'danger');
 
 /** @param {Api.SubjectVersion} v */
-const deleteSubjectButton = ({ subject: name, validatedTopics }) => ask('Delete subject', {
-  title: `Delete all versions of ${name}?`, confirm: 'Delete', danger: true,
-  body: [afterDeletion(validatedTopics), typedField('subject’s name')],
-  async submit(values) {
-    checkTyped(values, name.trim());
-    await request('DELETE', withParams('/subject', { name }));
-    navigate('/schemas');
-  },
+const deleteSubjectButton = ({ subject: name }) => askWithPlan('Delete subject', {
+  title: `Delete all versions of ${name}?`, confirm: 'Delete', danger: true, show: afterDeletion, typed: ['subject’s name', name.trim()],
+  change: { method: 'DELETE', path: withParams('/subject', { name }) }, done: () => navigate('/schemas'),
 }, 'danger');
 
 /** @param {Api.SubjectVersion} v */

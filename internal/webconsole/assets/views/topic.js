@@ -1,11 +1,12 @@
 import { h } from 'preact';
-import { useMemo, useRef } from 'preact/hooks';
+import { useMemo, useRef, useState } from 'preact/hooks';
 import { may } from '../lib/access.js';
-import { request, useApi } from '../lib/api.js';
+import { useApi } from '../lib/api.js';
 import { Chart, countSteps } from '../lib/chart.js';
-import { count, plural, size, sum, unknown } from '../lib/format.js';
-import { ask, checkTyped, field, typedField } from '../lib/forms.js';
+import { count, size, sum, unknown } from '../lib/format.js';
+import { field, opens, withValue } from '../lib/forms.js';
 import { menu } from '../lib/menu.js';
+import { askWithPlan, planForm } from '../lib/plan.js';
 import { groupPath, navigate, partitionPath, subjectPath, topicPath } from '../lib/router.js';
 import { badge, bar, card, heading, html, link, loaded, muted, notice, stats, table, tabs } from '../lib/widgets.js';
 import { ClientTable } from './clients.js';
@@ -20,24 +21,22 @@ import { health, recordCount, retentionOf } from './topics.js';
 
 /** @import { Resource } from '../lib/api.js' */
 
-/** @param {Api.Topic} topic */
-const growButton = ({ name, partitions }) => ask('Add partitions', {
-  title: `Add partitions to ${name}`, confirm: 'Add',
-  body: html`${field(`New total (now ${partitions})`, { name: 'total', type: 'number', required: true, min: partitions + 1, defaultValue: partitions + 1 })}
-    ${notice('This breaks key order: many keys move to another partition, while their existing records stay. Partitions cannot be removed again.', 'warn')}`,
-  submit: ({ total }) => request('POST', `${topicPath(name)}/partitions`, { count: Number(total) }),
-});
+/** @param {{name: string, partitions: number, close: () => void}} props */
+function Grow({ name, partitions, close }) {
+  const [total, setTotal] = useState(String(partitions + 1));
+  return planForm({
+    close, confirm: 'Add', change: { method: 'POST', path: `${topicPath(name)}/partitions`, body: { count: Number(total) } },
+    inputs: field(`New total (now ${partitions})`, { type: 'number', required: true, min: partitions + 1, value: total, onInput: withValue(setTotal) }),
+  });
+}
 
 /** @param {Api.Topic} topic */
-const deleteButton = ({ name, partitions, offsets }) => ask('Delete topic', {
-  title: `Delete ${name}?`, confirm: 'Delete', danger: true,
-  body: html`<p>This deletes ${plural(partitions, 'partition')} with all records (${plural(offsets, 'offset')}). It cannot be undone.</p>
-    ${typedField('topic’s name')}`,
-  async submit(values) {
-    checkTyped(values, name);
-    await request('DELETE', topicPath(name));
-    navigate('/topics');
-  },
+const growButton = ({ name, partitions }) => opens('Add partitions', `Add partitions to ${name}`, (close) => h(Grow, { name, partitions, close }));
+
+/** @param {Api.Topic} topic */
+const deleteButton = ({ name }) => askWithPlan('Delete topic', {
+  title: `Delete ${name}?`, confirm: 'Delete', danger: true, typed: ['topic’s name', name], inputs: html`<p>This cannot be undone.</p>`,
+  change: { method: 'DELETE', path: topicPath(name) }, done: () => navigate('/topics'),
 }, 'danger');
 
 /** @param {Api.PartitionRow} p @param {number} id @param {boolean} current whether a controller vouches for the ISR */
@@ -49,14 +48,14 @@ function replicaBadge(p, id, current) {
 /** @param {Api.Topic} topic */
 function partitionCard({ name, partitionList, allowed, unknown: unconfirmed }) {
   const largest = partitionList.reduce((most, p) => Math.max(most, p.bytes), 0);
-  const opens = allowed.includes('Read');
+  const isLinked = allowed.includes('Read');
   return card('Partitions', table('Partitions', partitionList, [
-    ['Partition', (p) => opens ? link(partitionPath(name, p.partition), `${name}-${p.partition}`) : `${name}-${p.partition}`, 'name', (p) => p.partition],
+    ['Partition', (p) => isLinked ? link(partitionPath(name, p.partition), `${name}-${p.partition}`) : `${name}-${p.partition}`, 'name', (p) => p.partition],
     ['Leader', (p) => p.leader < 0 || p.silent?.includes(p.leader) ? badge('offline', 'bad') : `Broker ${p.leader}`, '', (p) => p.leader],
     ['Replicas', (p) => p.replicas.map((id) => replicaBadge(p, id, unconfirmed === 0)), '', (p) => p.isr.length - p.replicas.length],
     ['Log start', (p) => count(p.logStartOffset), 'num', (p) => p.logStartOffset], ['High watermark', (p) => count(p.highWatermark), 'num', (p) => p.highWatermark],
     ['On disk', (p) => [size(p.bytes), bar(p.bytes, largest)], 'num', (p) => p.bytes],
-  ], { paged: true }), opens && muted('Open one for its segments, index, retention and cleaner'));
+  ], { paged: true }), isLinked && muted('Open one for its segments, index, retention and cleaner'));
 }
 
 /** @param {Api.Topic} topic */
