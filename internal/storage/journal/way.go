@@ -20,7 +20,8 @@ const (
 	// A group counts as the quickest for up to twice quickestTime. That outlasts three verdicts, so one lost trial is not the last.
 	quickestTime = 3 * time.Minute
 	// A sample is calm if it is worth no trial, and its bytes wait for less than calmWait. The calm rate is their mean over calmSpan.
-	// When the disk stalls under such a load, the journal gets stallTime to catch up, unless the load has more than doubled.
+	// When the disk stalls after that long a calm, the journal gets stallTime to catch up, unless the load has more than doubled.
+	// The load is the mean rate since the last calm sample, because a single sample can be fast with the backlog of the stall.
 	// A trial would compare the journal during the stall with the rounds after it.
 	calmWait, calmSpan, stallTime = 50 * time.Millisecond, 4 * time.Second, 10 * time.Second
 	// Writing in place beats the journal if it has gainMin times its rate. But a replica's rate is that of its slowest peer, which may
@@ -116,7 +117,9 @@ type chooser struct {
 	lastCommit time.Time // its end
 	trials     uint64    // that have begun
 	calmRate   float64
-	calmAt     time.Time // the end of the last calm sample
+	calmFor    time.Duration // the calm samples of this load together
+	calmAt     time.Time     // the end of the last of them
+	sinceCalm  float64       // the bytes of the later samples
 
 	journal, inPlace result // of the last sample that judged each
 	misses           int    // consecutive probes that were slow, or samples in which the way has not kept its lead over the other
@@ -135,7 +138,7 @@ func (c *chooser) countUngathered(bytes int) { c.sample.bytes += bytes }
 func (c *chooser) observe(now time.Time, done commit) {
 	pause := now.Sub(c.lastCommit) - done.took
 	if c.lastCommit = now; pause > sampleTimeMax { // the load has ended, which says nothing about either way
-		c.way, c.sample, c.calmRate = journaling, sample{}, 0
+		c.way, c.sample, c.calmRate, c.calmFor = journaling, sample{}, 0, 0
 	}
 	if done.late && c.way.hasRounds() { // all writes would be slow until a sample has shown the same
 		if c.way == inPlace {
@@ -197,10 +200,13 @@ func (c *chooser) next(now time.Time, length time.Duration) way {
 			c.misses = 0
 		}
 		queues := c.worthTrying(length)
-		if !queues && got.wait < calmWait.Seconds() {
-			c.calmRate, c.calmAt = c.calmRate+(got.rate-c.calmRate)*min(length.Seconds()/calmSpan.Seconds(), 1), now
+		if c.sinceCalm += bytes; !queues && got.wait < calmWait.Seconds() {
+			c.calmFor += length
+			c.calmRate += (got.rate - c.calmRate) * min(length.Seconds()/min(c.calmFor, calmSpan).Seconds(), 1)
+			c.calmAt, c.sinceCalm = now, 0
 		}
-		stalled := now.Sub(c.calmAt) < stallTime && got.rate < 2*c.calmRate
+		since := now.Sub(c.calmAt)
+		stalled := c.calmFor >= calmSpan && since < stallTime && c.sinceCalm < 2*c.calmRate*since.Seconds()
 		if queues && (c.inPlaceWon || (!stalled && (!verdictStands || c.misses >= missesMax))) {
 			c.trialBegan, c.misses = now, 0
 			c.trials++

@@ -166,6 +166,23 @@ func TestALateRoundIsAShortVerdictForTheJournal(t *testing.T) {
 	}
 }
 
+func TestTheBacklogOfAStallStartsNoTrial(t *testing.T) {
+	var c chooser
+	now := time.Unix(1e9, 0)
+	for _, phase := range []struct {
+		commits, bytes int
+		took           time.Duration
+	}{{2000, 200_000, 10 * time.Millisecond}, {2, 1e6, time.Second}, {5, 8e6, 100 * time.Millisecond}} {
+		for range phase.commits {
+			now = now.Add(phase.took)
+			c.observe(now, commit{took: phase.took, bytes: phase.bytes, movable: phase.bytes})
+		}
+	}
+	if c.trials > 0 {
+		t.Errorf("%d trials", c.trials)
+	}
+}
+
 func TestAStallOfTheDiskStartsATrialOnlyIfItLastsOrTheLoadHasGrown(t *testing.T) {
 	for name, test := range map[string]struct {
 		bytes  int
