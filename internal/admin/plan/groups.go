@@ -95,8 +95,8 @@ func (r *Reset) Asked() (changes []manage.OffsetChange) {
 func (r *Reset) Changes() []manage.OffsetChange {
 	changes := r.Asked()
 	for i, m := range r.Moves {
-		if m.Changes {
-			changes[i].Offset = max(m.offset, m.log.start)
+		if m.Changes && m.offset < m.log.start {
+			changes[i].Offset, changes[i].From = m.log.start, &m.Committed // from the old place, a rewind could look like a skip
 		}
 	}
 	return changes

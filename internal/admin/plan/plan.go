@@ -218,12 +218,15 @@ func (p *planner) identify(ctx context.Context) error {
 	return nil
 }
 
+// amountsMax keeps an ID short. Further deletions must only keep their number of digits.
+const amountsMax = 8
+
 // Preview has what follows from the changes, but not the changes themselves.
 // Its terms leave out the new credentials of existing users, which no reviewer without the passwords can see.
 func (p *Plan) Preview() *Preview {
 	preview := &Preview{}
 	preview.Same(p.clusterID)
-	var records, losingTopics, unknowns int64
+	var deletions, unknowns int64
 	for _, c := range p.Changes {
 		reviewed := *c
 		if c.Kind == declared.UserKind && c.Action == Update {
@@ -234,13 +237,20 @@ func (p *Plan) Preview() *Preview {
 			preview.Same(c.Action, c.ref().String(), c.identity, lines)
 		}
 		for _, d := range c.Deletions {
-			if d.SilentBroker == nil {
-				preview.Same(d.Topic, d.Which)
-			}
+			var records int64
 			if preview.Sayf(Loss, "%v", d); d.Records == nil {
 				unknowns++
-			} else if *d.Records > 0 {
-				records, losingTopics = records+*d.Records, losingTopics+1
+			} else {
+				records = *d.Records
+			}
+			if d.SilentBroker != nil {
+				continue
+			}
+			preview.Same(d.Topic, d.Which)
+			if deletions++; deletions <= amountsMax {
+				preview.About(records)
+			} else {
+				preview.Same(records > 0, len(fmt.Sprint(records)))
 			}
 		}
 		for _, consequence := range c.Consequences {
@@ -250,8 +260,6 @@ func (p *Plan) Preview() *Preview {
 	for _, note := range p.Notes {
 		preview.Sayf(Plain, "%s", note)
 	}
-	preview.About(records)
-	preview.About(losingTopics)
 	preview.AtMost(unknowns)
 	return preview
 }

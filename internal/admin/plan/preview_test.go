@@ -2,6 +2,7 @@ package plan
 
 import (
 	"errors"
+	"slices"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -53,6 +54,25 @@ func TestSteadyGrowthTakesAtMostTwoConfirmations(t *testing.T) {
 			t.Fatal("more than twice as much is confirmed")
 		}
 	})
+}
+
+func TestALargeDeletionHidesNoGrowthOfAnother(t *testing.T) {
+	for _, others := range []int{1, 2 * amountsMax} {
+		deleting := func(last int64) *Preview {
+			var p Plan
+			for _, records := range append(slices.Repeat([]int64{1e9}, others), last) {
+				p.Changes = append(p.Changes, &Change{Action: Delete, Deletions: []Deletion{{Topic: "t", Records: &records}}})
+			}
+			return p.Preview()
+		}
+		for _, shown := range []int64{0, 3} {
+			reviewed := deleting(shown)
+			reviewed.lenient()
+			if deleting(shown).Check(reviewed.ID) != nil || deleting(50).Check(reviewed.ID) == nil {
+				t.Errorf("after %d other deletions, %s does not mean about %d records", others, reviewed.ID, shown)
+			}
+		}
+	}
 }
 
 func FuzzPlanID(f *testing.F) {

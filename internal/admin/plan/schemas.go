@@ -412,12 +412,9 @@ func (s *schemaPlanner) checkRights(ctx context.Context) error {
 }
 
 // SchemaDeletion is the plan to delete some versions of a subject. validating has the topics that check their records by it.
-// A registry numbers versions in ascending order, so a version that was registered later exceeds the highest.
 func SchemaDeletion(subject string, versions []int, validating []string) *Preview {
 	p := &Preview{}
-	p.Same(subject)
-	p.AtMost(int64(slices.Max(append([]int{0}, versions...))))
-	p.AtMost(int64(len(versions)))
+	p.Same(subject, versions)
 	p.AtMost(int64(len(validating)))
 	var numbers []string
 	for _, version := range versions {
