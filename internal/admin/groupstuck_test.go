@@ -142,11 +142,17 @@ func TestWhenAGroupIsStuck(t *testing.T) {
 			"has reconnected":               func(c C) { c.namesake(0); c.commitsEvery(5 * time.Second); c.reading.Closed = true },
 			"its namesake has stopped":      func(c C) { c.namesake(0) },
 			"its namesake retries":          func(c C) { c.namesake(0); c.goesBackTo(7) },
+			"no commit, a namesake polls":   func(c C) { c.namesake(0); c.goesBackTo(7); c.commitsEvery(time.Second); c.neverCommitted() },
 			"restores a store":              func(c C) { c.group.Streams, c.reading = true, nil },
 			"has gone back once":            func(c C) { c.goesBackTo(5); c.reading.Repeats = 1 },
 			"has retried briefly":           func(c C) { c.goesBackTo(5); c.reading.FirstFromAgo = 30 * time.Second },
 			"has got past its retries":      func(c C) { c.goesBackTo(5); c.reading.LastFromAgo = 2 * time.Minute },
-			"begins where others began":     func(c C) { c.reconnectsInFirstGeneration(); c.rebalanced(2 * time.Second) },
+			"restarted, never commits": func(c C) {
+				c.goesBackTo(0)
+				c.neverCommitted()
+				c.reading.Restarted, c.reading.Repeats, c.reading.LastFromAgo = true, 2, time.Minute
+			},
+			"begins where others began": func(c C) { c.reconnectsInFirstGeneration(); c.rebalanced(2 * time.Second) },
 		},
 	} {
 		for name, change := range cases {

@@ -38,10 +38,12 @@ type letterStretch struct {
 type letterCount struct {
 	next            storage.Offset // the first offset that was not read
 	letters, unread int64          // unread counts the offsets before next that were remote
+	shared          bool           // some record was not of this group
 	began           time.Time
 }
 
-// count returns the dead letters of a stretch. It counts the offsets that are remote, damaged or beyond the budget without reading them.
+// count returns the dead letters of a stretch. It counts the offsets that are remote, damaged or beyond the budget without reading them,
+// unless all that it has read are of other groups.
 func (lc *letterCounts) count(log *storage.Log, s letterStretch, end storage.Offset, budget *int64) WaitingLetters {
 	if s.from >= end {
 		return WaitingLetters{Exact: true}
@@ -56,6 +58,9 @@ func (lc *letterCounts) count(log *storage.Log, s letterStretch, end storage.Off
 	c.read(log, s.group, end, budget)
 	lc.remember(s, c)
 	unread := c.unread + int64(end-c.next)
+	if c.shared && c.letters == 0 {
+		return WaitingLetters{Exact: unread == 0}
+	}
 	return WaitingLetters{c.letters + unread, unread == 0}
 }
 
@@ -82,7 +87,9 @@ func (c *letterCount) read(log *storage.Log, shareGroup string, end storage.Offs
 		var letters int64
 		for r.Next() {
 			origin, isLetter := deadletter.OriginOf(r.Record())
-			if offset := r.Record().Offset; isLetter && origin.Group == shareGroup && offset >= c.next && offset < end {
+			if offset := r.Record().Offset; !isLetter || origin.Group != shareGroup {
+				c.shared = true
+			} else if offset >= c.next && offset < end {
 				letters++
 			}
 		}

@@ -95,7 +95,7 @@ func (h *holding) retries(own []brokerReading) (verdict, bool) {
 	for _, r := range own {
 		switch {
 		case !loops(r) || r.From < h.committed:
-		case r.Restarted && h.beganOnlyOnce(r):
+		case r.Restarted && (h.beganOnlyOnce(r) || waitsAtTheEnd(r)):
 		case another && r.From != h.committed && !h.missesItsRhythm():
 		default:
 			v := verdict{holding: h, cause: findings.Retries, offset: r.From, patience: stuckAfter, client: r.Client}
@@ -104,6 +104,11 @@ func (h *holding) retries(own []brokerReading) (verdict, bool) {
 		}
 	}
 	return verdict{}, false
+}
+
+// waitsAtTheEnd reports whether a consumer has outlived its last start, and asks for records that do not exist yet.
+func waitsAtTheEnd(r brokerReading) bool {
+	return !r.Closed && !r.Served && r.Last > r.From && r.FetchedAgo < stuckAfter/2 && r.LastFromAgo > stuckAfter/2
 }
 
 // beganOnlyOnce reports whether the last repeat of a reading was the start of the group's first member. The earlier ones were then
@@ -117,7 +122,7 @@ func (h *holding) assignedAgo() time.Duration { return time.Since(time.UnixMilli
 // missesItsRhythm reports whether the group is known to commit, and should have advanced by now.
 func (h *holding) missesItsRhythm() bool {
 	shorter := h.group.Rhythms[h.place.Topic.Name].Shorter
-	return shorter > 0 && h.stayed > 2*shorter
+	return shorter > 0 && h.committed >= 0 && h.stayed > 2*shorter
 }
 
 // patience is how long a healthy member may neither fetch nor commit, while it works on the records that it has.

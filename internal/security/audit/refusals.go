@@ -3,6 +3,7 @@ package audit
 import (
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/quire-log/quire/internal/base/lock"
@@ -24,14 +25,14 @@ type Client struct {
 	Host     netip.Addr
 }
 
-// A Streak is the failed logins of a client, or its denied operations.
+// A Streak is the failed logins of a client, or its denials of one operation.
 type Streak struct {
 	Client
 	Count       int
 	First, Last time.Time
 	// Listener and Reason are those of the last failed login.
 	Listener, Reason string
-	// Denial is the last denied operation. It is nil for logins.
+	// Denial is the last one. It is nil for logins.
 	Denial *acl.Denial
 
 	attempts    int
@@ -46,7 +47,10 @@ func (s *Streak) goesOn(now time.Time) bool {
 
 type streakKey struct {
 	Client
-	ofLogins bool
+	// The rest is what was denied. It is zero for logins.
+	operation acl.Operation
+	resource  acl.ResourceType
+	name      string
 }
 
 // streaks has the refusals of the last quietMax.
@@ -113,11 +117,15 @@ func (l *Log) noteFailedLogin(a Attempt, cause error) {
 	if l.IsUser != nil && l.IsUser(a.User) { // keeps I5
 		who.User = clip(a.User)
 	}
-	l.streaks.add(streakKey{who, true}, time.Now(), func(s *Streak) { s.Listener, s.Reason = a.Listener, clip(cause.Error()) })
+	l.streaks.add(streakKey{Client: who}, time.Now(), func(s *Streak) { s.Listener, s.Reason = a.Listener, clip(cause.Error()) })
 }
 
+// noteDenial leaves out what Quire's own commands look up, since they go on without it.
 func (l *Log) noteDenial(d acl.Denial) {
+	if strings.HasPrefix(d.ClientID, "quire") && (d.Operation == acl.Describe || d.Operation == acl.DescribeConfigs) {
+		return
+	}
 	d.ClientID, d.Name = clip(d.ClientID), clip(d.Name)
 	who := Client{User: clip(d.Principal.Name), ID: d.ClientID, Host: d.Host}
-	l.streaks.add(streakKey{who, false}, time.Now(), func(s *Streak) { s.Denial = &d })
+	l.streaks.add(streakKey{who, d.Operation, d.Resource, d.Name}, time.Now(), func(s *Streak) { s.Denial = &d })
 }

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
@@ -58,6 +59,22 @@ func TestAFloodDisplacesNoStreak(t *testing.T) {
 		got := l.Streaks(time.Now())
 		if len(got) != 1 || got[0].User != "shop" || got[0].Count != 21 || len(l.streaks.byKey) > streaksMax {
 			t.Errorf("%+v, of %d", got, len(l.streaks.byKey))
+		}
+	})
+}
+
+func TestDifferentDenialsAndTheLookupsOfCommandsAreNoStreak(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := must.Get(Open("", slog.New(slog.DiscardHandler)))
+		for i := range 2 * attemptsMin {
+			time.Sleep(streakMin / 2)
+			l.Denied(acl.Denial{Operation: acl.Read, Resource: acl.Topic, Name: fmt.Sprint(i)})
+			l.Denied(acl.Denial{Session: acl.Session{ClientID: "quire"}, Operation: acl.Describe, Resource: acl.Topic, Name: "_schemas"})
+		}
+		for _, s := range l.streaks.byKey {
+			if s.goesOn(time.Now()) {
+				t.Errorf("%+v", s)
+			}
 		}
 	})
 }
