@@ -259,14 +259,47 @@ type Encoder struct {
 	message string
 }
 
+// A Choice names a version of a subject, by at most one of ID, Version and Text. Without them, it is the latest.
+type Choice struct {
+	Subject     string
+	ID, Version int
+	Text        string // a schema, which is registered unless the subject has it
+	Type        sr.SchemaType
+	Message     string // of a Protobuf schema; "" means the first
+}
+
+func (r *Registry) choose(ctx context.Context, c Choice) (s sr.SubjectSchema, err error) {
+	switch {
+	case c.Text != "":
+		s, err = r.client.CreateSchema(ctx, c.Subject, sr.Schema{Schema: c.Text, Type: c.Type})
+		if refusal, ok := errors.AsType[*sr.ResponseError](err); ok && refusal.StatusCode < http.StatusInternalServerError {
+			return s, fmt.Errorf("the schema cannot be registered in subject %.100q: %w", c.Subject, refusal)
+		}
+	case c.ID != 0:
+		var schema sr.Schema
+		if schema, err = r.client.SchemaByID(ctx, c.ID); err == nil {
+			s, err = r.client.LookupSchema(ctx, c.Subject, schema)
+		}
+	default:
+		return r.subjectVersion(ctx, c.Subject, cmp.Or(c.Version, -1))
+	}
+	return s, registryError(err, fmt.Sprintf("such schema in subject %.100q", c.Subject))
+}
+
 // Encoder returns the Encoder of a subject's latest version. message names a message of a Protobuf schema; "" means the first.
 func (r *Registry) Encoder(ctx context.Context, subject, message string) (*Encoder, error) {
+	return r.EncoderOf(ctx, Choice{Subject: subject, Message: message})
+}
+
+// EncoderOf returns the Encoder of any version.
+func (r *Registry) EncoderOf(ctx context.Context, choice Choice) (*Encoder, error) {
 	if err := r.usable(); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, loadTimeout)
 	defer cancel()
-	s, err := r.subjectVersion(ctx, subject, -1)
+	subject, message := choice.Subject, choice.Message
+	s, err := r.choose(ctx, choice)
 	if err != nil {
 		return nil, shorten(err)
 	}

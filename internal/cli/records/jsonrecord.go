@@ -16,37 +16,6 @@ import (
 	"github.com/quire-log/quire/internal/serde"
 )
 
-// A jsonRecord is what `quire consume --json` writes and `quire produce --json` reads. Bytes that are not UTF-8 go into
-// the field that ends in Base64, and null is null.
-type jsonRecord struct {
-	Topic        string          `json:"topic"`
-	Partition    int32           `json:"partition"`
-	Offset       int64           `json:"offset"`
-	Timestamp    *int64          `json:"timestamp"` // in ms since 1970
-	Key          *string         `json:"key"`
-	KeyBase64    []byte          `json:"keyBase64,omitempty"`
-	Value        *string         `json:"value"`
-	ValueBase64  []byte          `json:"valueBase64,omitempty"`
-	Headers      []jsonHeader    `json:"headers"`
-	Transaction  string          `json:"transaction,omitempty"` // only in an export of the web console
-	DecodedKey   json.RawMessage `json:"decodedKey,omitempty"`
-	DecodedValue json.RawMessage `json:"decodedValue,omitempty"`
-	Error        string          `json:"error,omitempty"` // only in a file of rejects
-}
-
-type jsonHeader struct {
-	Key         string  `json:"key"`
-	Value       *string `json:"value"`
-	ValueBase64 []byte  `json:"valueBase64,omitempty"`
-}
-
-func textOrBinary(b []byte) (*string, []byte) {
-	if b == nil || !utf8.Valid(b) {
-		return nil, b
-	}
-	return new(string(b)), nil
-}
-
 func bytesOf(text *string, binary []byte) []byte {
 	if text == nil {
 		return binary
@@ -54,19 +23,8 @@ func bytesOf(text *string, binary []byte) []byte {
 	return []byte(*text)
 }
 
-func toJSON(r *kgo.Record) jsonRecord {
-	j := jsonRecord{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Timestamp: new(r.Timestamp.UnixMilli()), Headers: []jsonHeader{}}
-	j.Key, j.KeyBase64 = textOrBinary(r.Key)
-	j.Value, j.ValueBase64 = textOrBinary(r.Value)
-	for _, h := range r.Headers {
-		text, binary := textOrBinary(h.Value)
-		j.Headers = append(j.Headers, jsonHeader{h.Key, text, binary})
-	}
-	return j
-}
-
 // MarshalJSON returns a record as `quire produce --json` reads it.
-func MarshalJSON(r *kgo.Record) ([]byte, error) { return json.Marshal(toJSON(r)) }
+func MarshalJSON(r *kgo.Record) ([]byte, error) { return json.Marshal(serde.ToJSON(r)) }
 
 // An exportedRecord is a line of JSON. Its Partition is the one that it came from, or -1.
 type exportedRecord struct {
@@ -81,7 +39,7 @@ type exportedField struct {
 }
 
 func fromJSON(line []byte) (exportedRecord, error) {
-	j := jsonRecord{Partition: -1}
+	j := serde.JSONRecord{Partition: -1}
 	d := json.NewDecoder(bytes.NewReader(line))
 	d.DisallowUnknownFields()
 	err := d.Decode(&j)

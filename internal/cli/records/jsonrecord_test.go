@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/serde"
 )
 
 func TestJSONOnATerminalHasNoControlCharacters(t *testing.T) {
@@ -27,7 +28,7 @@ func FuzzJSONRecord(f *testing.F) {
 		if err != nil {
 			r.Record = &kgo.Record{Key: b, Value: b}
 		}
-		line, err := json.Marshal(toJSON(r.Record))
+		line, err := json.Marshal(serde.ToJSON(r.Record))
 		if err != nil {
 			t.Fatal(err)
 		}

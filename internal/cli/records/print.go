@@ -122,7 +122,7 @@ func (p *printer) take(ctx context.Context, r *kgo.Record, decoded *serde.Decode
 	if !p.asJSON {
 		return p.writeFields(r, key, value)
 	}
-	j := toJSON(r)
+	j := serde.ToJSON(r)
 	j.DecodedKey, j.DecodedValue = key, value
 	return p.encoder.Encode(j)
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -21,13 +20,12 @@ import (
 
 // A decoder decodes and filters the records of a selection.
 type decoder struct {
-	matcher
-	keyFormat, valueFormat, where string
-	ignoreCase                    bool
-	url                           *string
-	hidesValues                   bool // messages leave out why a value is not decoded, which may quote it
-	takesTombstones               bool // they pass all filters but those of keys, because they may delete a record that has passed
-	namesTopics                   bool // messages name a record's topic, since there are several
+	serde.Matcher
+	where           string
+	url             *string
+	hidesValues     bool // messages leave out why a value is not decoded, which may quote it
+	takesTombstones bool // they pass all filters but those of keys, because they may delete a record that has passed
+	namesTopics     bool // messages name a record's topic, since there are several
 
 	registry *serde.Registry
 	// builtIn is set if no registry is configured. The cluster is asked for its own once, when a record first needs one.
@@ -42,30 +40,28 @@ type decoder struct {
 }
 
 func (d *decoder) define(flags *pflag.FlagSet) {
-	flags.StringVar(&d.valueFormat, "format", "", "decode values as `FORMAT`: "+strings.Join(serde.Formats, ", "))
-	flags.StringVar(&d.keyFormat, "key-format", "", "decode keys as `FORMAT`")
+	flags.StringVar((*string)(&d.ValueFormat), "format", "", "decode values as `FORMAT`: "+strings.Join(serde.Formats, ", "))
+	flags.StringVar((*string)(&d.KeyFormat), "key-format", "", "decode keys as `FORMAT`")
 	command.Offer(flags, "format", serde.Formats...)
 	command.Offer(flags, "key-format", serde.Formats...)
 	flags.StringVar(&d.where, "where", "",
 		"take only records whose decoded value meets `CONDITIONS`, such as 'status = paid and total > 20'")
-	flags.BoolVarP(&d.ignoreCase, "ignore-case", "i", false, "ignore case in --where, --key, --header, --key-contains and --value-contains")
+	flags.BoolVarP(&d.IgnoreCase, "ignore-case", "i", false, "ignore case in --where, --key, --header, --key-contains and --value-contains")
 	d.url = connect.RegistryFlag(flags)
-	d.matcher.define(flags)
+	defineMatcher(flags, &d.Matcher)
 }
 
 // check returns a usage error.
 func (d *decoder) check(flags *pflag.FlagSet) (err error) {
-	if err := d.matcher.check(flags); err != nil {
+	if err := checkMatcher(flags, &d.Matcher); err != nil {
 		return err
 	}
-	for _, format := range []string{d.valueFormat, d.keyFormat} {
-		if format != "" && !slices.Contains(serde.Formats, format) {
-			return fmt.Errorf("no format %q: expected one of %s", format, strings.Join(serde.Formats, ", "))
-		}
+	if err := d.CheckFormats(); err != nil {
+		return err
 	}
-	if d.filter, err = serde.ParseFilter(d.where, d.ignoreCase); err != nil {
+	if d.filter, err = serde.ParseFilter(d.where, d.IgnoreCase); err != nil {
 		return fmt.Errorf("--where: %w", err)
-	} else if d.filter != nil && d.valueFormat == string(serde.Raw) {
+	} else if d.filter != nil && d.ValueFormat == serde.Raw {
 		return fmt.Errorf("--where needs decoded values, so it does not go with --format %s", serde.Raw)
 	}
 	return nil
@@ -113,13 +109,13 @@ func (d *decoder) mustTake(r *kgo.Record) bool {
 // It fails if a filter needs a registry that does not answer, because the record may be one that is looked for.
 func (d *decoder) passes(ctx context.Context, r *kgo.Record) (_ *serde.Decoded, passes bool, err error) {
 	if d.mustTake(r) {
-		passes, err = d.matchesKey(ctx, r)
+		passes, err = d.matches(ctx, r, d.MatchesKey)
 		return nil, passes, err
 	}
-	if passes, err = d.matches(ctx, r); !passes || d.filter == nil {
+	if passes, err = d.matches(ctx, r, d.Matches); !passes || d.filter == nil {
 		return nil, passes, err
 	}
-	value := d.decodeField(ctx, serde.FieldOf(r, false), d.valueFormat)
+	value := d.decodeField(ctx, serde.FieldOf(r, false), d.ValueFormat)
 	if value.Err = value.WhyNoJSON(r.Value); value.Unavailable() {
 		return nil, false, d.untestable("--where", r, value.Err)
 	}
@@ -131,14 +127,14 @@ func (d *decoder) passes(ctx context.Context, r *kgo.Record) (_ *serde.Decoded, 
 // show returns the JSON to print for the key and the value, or nil for their bytes. decoded is what passes has returned.
 func (d *decoder) show(ctx context.Context, r *kgo.Record, decoded *serde.Decoded) (key, value []byte) {
 	if decoded != nil {
-		value = d.shown(*decoded, d.valueFormat)
+		value = d.shown(*decoded, d.ValueFormat)
 	} else {
-		value = d.showField(ctx, r, "value", serde.FieldOf(r, false), d.valueFormat)
+		value = d.showField(ctx, r, "value", serde.FieldOf(r, false), d.ValueFormat)
 	}
-	return d.showField(ctx, r, "key", serde.FieldOf(r, true), d.keyFormat), value
+	return d.showField(ctx, r, "key", serde.FieldOf(r, true), d.KeyFormat), value
 }
 
-func (d *decoder) showField(ctx context.Context, r *kgo.Record, what string, f serde.Field, format string) []byte {
+func (d *decoder) showField(ctx context.Context, r *kgo.Record, what string, f serde.Field, format serde.Format) []byte {
 	if !d.mayShow(ctx, f, format) {
 		return nil
 	}
@@ -148,12 +144,12 @@ func (d *decoder) showField(ctx context.Context, r *kgo.Record, what string, f s
 }
 
 // mayShow reports whether a field may be printed in its decoded form.
-func (d *decoder) mayShow(ctx context.Context, f serde.Field, format string) bool {
+func (d *decoder) mayShow(ctx context.Context, f serde.Field, format serde.Format) bool {
 	return d.shows || format != "" || d.usesRegistry(ctx, f, serde.Auto)
 }
 
 // shown returns the JSON to print for a field, or nil for its bytes.
-func (d *decoder) shown(decoded serde.Decoded, format string) []byte {
+func (d *decoder) shown(decoded serde.Decoded, format serde.Format) []byte {
 	if d.shows || format != "" || (d.registry != nil && decoded.BySchema()) {
 		return decoded.JSON
 	}
@@ -186,8 +182,8 @@ func (d *decoder) ofTopic(before, topic string) string {
 	return before + topic
 }
 
-func (d *decoder) decodeField(ctx context.Context, f serde.Field, name string) serde.Decoded {
-	format := cmp.Or(serde.Format(name), serde.Auto)
+func (d *decoder) decodeField(ctx context.Context, f serde.Field, named serde.Format) serde.Decoded {
+	format := cmp.Or(named, serde.Auto)
 	var registry *serde.Registry
 	if d.usesRegistry(ctx, f, format) {
 		registry = d.registry
