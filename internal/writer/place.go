@@ -44,6 +44,7 @@ type placer struct {
 	guess    *partitioner.Partitioner // for a key that the index lacks
 	searched bool
 	noticed  bool
+	guessed  bool
 
 	sticky, stickyLeft int
 	chosen             [1]int32
@@ -55,15 +56,18 @@ type Placement struct {
 	Partitions []int32
 	// Partitioner is the one that explains the topic's records best.
 	Partitioner *partitioner.Partitioner
+	// Guessed means that the topic may have the key elsewhere, because too little of it was read.
+	Guessed bool
 }
 
-// Place returns where Write would put a record with a key, without Options.KeepPartitions. Its error may wrap ErrPlaceUnknown.
+// Place returns where Write would put a record, without Options.KeepPartitions. Its error may wrap ErrPlaceUnknown.
 func (w *Writer) Place(ctx context.Context, r *kgo.Record) (Placement, error) {
+	w.placer.guessed = false
 	partitions, err := w.placer.place(ctx, r)
 	if refusal, refused := errors.AsType[refused](err); refused {
 		err = refusal.error
 	}
-	return Placement{slices.Clone(partitions), cmp.Or(w.placer.named, w.placer.guess, partitioner.Murmur2)}, err
+	return Placement{slices.Clone(partitions), cmp.Or(w.placer.named, w.placer.guess, partitioner.Murmur2), w.placer.guessed}, err
 }
 
 // HasOnlyIn reports whether a sample of the topic shows a partitioner by which no other partition can have a key.
@@ -114,6 +118,7 @@ func (p *placer) place(ctx context.Context, r *kgo.Record) ([]int32, error) {
 	case len(partitions) > 0:
 		return partitions[:1], nil
 	case !p.index.complete || len(p.fitting) == 0:
+		p.guessed = !p.index.complete
 		p.say("%s, so a key that was not found in it is placed by %s.", p.doubt(), p.guess.Name)
 	}
 	return p.only(p.guess.Partition(r.Key, n)), nil

@@ -178,7 +178,11 @@ func (s *sender) exchange(ctx context.Context, queues []*queue) error {
 	}
 	var requests sync.WaitGroup
 	for leader, led := range byLeader {
-		requests.Go(func() { s.request(ctx, leader, led) })
+		if len(byLeader) == 1 { // a new goroutine would have to grow its stack
+			s.request(ctx, leader, led)
+		} else {
+			requests.Go(func() { s.request(ctx, leader, led) })
+		}
 	}
 	requests.Wait()
 	return nil
@@ -269,6 +273,9 @@ func (s *sender) take(q *queue, end *int) error {
 func (s *sender) acknowledge(q *queue) {
 	for i, it := range q.items[:q.count] {
 		it.state, it.offset = isWritten, q.answer.BaseOffset+int64(i)
+		if q.answer.LogAppendTime > 0 {
+			it.Timestamp = time.UnixMilli(q.answer.LogAppendTime)
+		}
 	}
 	if s.sequences == nil {
 		s.sequences = map[int32]int32{}

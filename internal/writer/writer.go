@@ -37,6 +37,10 @@ type Options struct {
 	Schemas *serde.Translator
 	// Reject, unless it is nil, gets each refused record, and the rest goes on unless it fails.
 	Reject func(*Refusal) error
+	// Written, unless it is nil, gets the place and the stored timestamp of each record that all in-sync replicas have.
+	Written func(position int64, partition int32, offset int64, at time.Time)
+	// Producer, unless it is nil, is that of an earlier Writer of the topic. It saves the brokers from remembering one more id.
+	Producer *Producer
 	// Notice, unless it is nil, gets a sentence for the user when keys are placed by a guess, or by another rule than Java's.
 	Notice func(string)
 	// Job, unless it is "", makes the Writer write in transactions. See Commit.
@@ -99,6 +103,9 @@ func Open(ctx context.Context, a *client.Admin, name string, o Options) (*Writer
 		keysMax: cmp.Or(o.SearchKeysMax, defaultSearchKeys),
 	}
 	w.sender = sender{topic: &w.topic, logs: w.logs, producer: noProducer, once: o.Once, goesOn: o.Reject != nil}
+	if p := o.Producer; p != nil && p.topic == w.topic.id {
+		w.sender.producer, w.sender.sequences = p.producer, p.sequences
+	}
 	if o.Job != "" {
 		w.job = &job{name: o.Job, sender: &w.sender}
 		if err := w.job.open(ctx, o.DryRun); err != nil {
@@ -108,7 +115,22 @@ func Open(ctx context.Context, a *client.Admin, name string, o Options) (*Writer
 	return w, nil
 }
 
-// PlaceBy replaces Options.KeepPartitions and Options.Partitioner before the first Write, for a Job whose progress decides them.
+// A Producer is a producer id with its sequence numbers in one topic.
+type Producer struct {
+	producer
+	topic     [16]byte
+	sequences map[int32]int32
+}
+
+// Producer hands the Writer's id on, after its last Flush. It returns nil after a failure, and for a Job.
+func (w *Writer) Producer() *Producer {
+	if w.err != nil || w.job != nil || w.sender.producer == noProducer {
+		return nil
+	}
+	return &Producer{w.sender.producer, w.topic.id, w.sender.sequences}
+}
+
+// PlaceBy replaces Options.KeepPartitions and Options.Partitioner from the next record on.
 func (w *Writer) PlaceBy(keepPartitions bool, p *partitioner.Partitioner) {
 	w.o.KeepPartitions, w.placer.named = keepPartitions, p
 }
@@ -127,6 +149,9 @@ func (w *Writer) BatchBytesMax() int { return w.topic.batchBytesMax }
 
 // SeesConfigs reports whether the user may see the topic's configs.
 func (w *Writer) SeesConfigs() bool { return w.topic.configs != nil }
+
+// SeesRecords reports whether the user may read the topic, and so find out where its keys are.
+func (w *Writer) SeesRecords() bool { return !w.topic.unreadable }
 
 // Number returns one of the topic's configs.
 func (w *Writer) Number(key string, otherwise int64) int64 { return w.topic.number(key, otherwise) }
@@ -304,6 +329,9 @@ func (w *Writer) settle(err error) error {
 				r.Doubtful = append(r.Doubtful, it.position)
 			}
 			continue
+		}
+		if w.o.Written != nil {
+			w.o.Written(it.position, it.partition, it.offset, it.Timestamp)
 		}
 		if r.Written, r.Offset = r.Written+1, it.offset; len(r.Missing) > 0 {
 			r.Beyond = append(r.Beyond, it.position)

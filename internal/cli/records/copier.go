@@ -235,8 +235,8 @@ func (c *copier) checkOrder(r *kgo.Record) error {
 
 // describe returns a record's line of the rejects. Its bytes have the source's schema ids, so only its decoded form tells
 // quire produce --json what they mean in another cluster.
-func (c *copier) describe(ctx context.Context, r *kgo.Record) (jsonRecord, error) {
-	j := toJSON(r)
+func (c *copier) describe(ctx context.Context, r *kgo.Record) (serde.JSONRecord, error) {
+	j := serde.ToJSON(r)
 	for isKey, decoded := range map[bool]*json.RawMessage{true: &j.DecodedKey, false: &j.DecodedValue} {
 		if d := c.source.registry.Decode(ctx, serde.FieldOf(r, isKey), serde.Auto); d.Unavailable() {
 			return j, d.Err

@@ -72,7 +72,7 @@ func (c *copier) jobName() string {
 // openWriter takes the copy over from earlier runs, or begins it. It commits the progress before any record is written, so that
 // the aborted records of an interrupted run never make the target look like another's. keeps I2
 func (c *copier) openWriter(ctx context.Context, o writer.Options) (err error) {
-	c.to.describe = func(r *writer.Refusal) (jsonRecord, error) { return c.describe(ctx, c.chunk[r.Position]) }
+	c.to.describe = func(r *writer.Refusal) (serde.JSONRecord, error) { return c.describe(ctx, c.chunk[r.Position]) }
 	o.Job, o.Patience, o.Schemas = c.jobName(), c.timeout, &serde.Translator{From: c.source.registry, To: c.target.registry}
 	if c.writer, err = writer.Open(ctx, c.target.admin, c.target.name, o); err != nil {
 		return err

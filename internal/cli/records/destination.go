@@ -16,6 +16,7 @@ import (
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/record/partitioner"
+	"github.com/quire-log/quire/internal/serde"
 	"github.com/quire-log/quire/internal/writer"
 )
 
@@ -35,7 +36,7 @@ type destination struct {
 	// explain returns a sentence on a refused record, without its full stop.
 	explain func(*writer.Refusal) string
 	// describe, unless it is nil, returns the line of a refused record in place of its plain bytes.
-	describe func(*writer.Refusal) (jsonRecord, error)
+	describe func(*writer.Refusal) (serde.JSONRecord, error)
 
 	file     *os.File // nil without --rejects, and in a dry run
 	rejects  *bufio.Writer
@@ -128,7 +129,7 @@ func (d *destination) reject(r *writer.Refusal) error {
 
 func (d *destination) rejectLine(r *writer.Refusal, reason string) (_ []byte, err error) {
 	if !errors.As(r.Cause, new(unusableLine)) {
-		j := toJSON(r.Record)
+		j := serde.ToJSON(r.Record)
 		if d.describe != nil {
 			if j, err = d.describe(r); err != nil {
 				return nil, err

@@ -27,6 +27,8 @@ var ErrNoPartition = errors.New("the partition does not exist")
 type Reader struct {
 	// Admin needs only the methods of a client.CoordinatorAdmin, and must route a client.BrokerRequest.
 	Admin *client.Admin
+	// Committed promises that each span ends at the last stable offset or before. Transactions then cost no second fetch.
+	Committed bool
 
 	mu     lock.Mutex // guards topics
 	topics map[string]*kmsg.MetadataResponseTopic

@@ -70,9 +70,14 @@ func (l *Reader) Scan(ctx context.Context, s Span, visit func(Record) error) err
 // there. Transaction markers are left out.
 func (l *Reader) Read(ctx context.Context, s Span, visit func(Record) error) (next int64, _ error) {
 	const uncommitted, committed = 0, 1
-	got, err := l.fetch(ctx, s, uncommitted)
+	var got kmsg.FetchResponseTopicPartition
+	var err error
+	if !l.Committed {
+		got, err = l.fetch(ctx, s, uncommitted)
+	}
 	decidedEnd := s.From
-	if err == nil && s.From < got.LastStableOffset && hasTransactions(got.RecordBatches) { // only this level lists the aborted ones
+	// Only this level lists the aborted transactions.
+	if l.Committed || (err == nil && s.From < got.LastStableOffset && hasTransactions(got.RecordBatches)) {
 		got, err = l.fetch(ctx, s, committed)
 		decidedEnd = got.LastStableOffset
 	}
