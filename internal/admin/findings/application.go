@@ -108,8 +108,7 @@ func refusalFinding(alike []Refusal) Finding {
 	case access != Access{}:
 		f.Kind = Denied
 		f.Text = fmt.Sprintf("user %q keeps being denied %s: %s. The cause: %s", user, access, how, last.Reason)
-		f.Fix = "if it should have that right, add it with quire acl add " + textfile.ShellQuote(user) +
-			"; otherwise correct the names that the application uses"
+		f.Fix = "if it should have that right, " + access.grantTo(user) + "; otherwise correct the names that the application uses"
 		f.Topic, f.Group = access.nameIf(acl.Topic), access.nameIf(acl.Group)
 	case user == "":
 		f.Text = fmt.Sprintf("logins that name no local user keep failing on listener %s: %s. The cause: %s",
@@ -242,4 +241,25 @@ func SortApplications(all []Finding) []Finding {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Group, b.Group), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Text, b.Text))
 	})
 	return bounded(all)
+}
+
+
+// grantTo gives a producer or a consumer all that it needs, since Describe is only the first thing that it is denied.
+func (a Access) grantTo(user string) string {
+	op, name := acl.Operation(a.Operation), textfile.ShellQuote(a.Name)
+	run := "run quire acl add " + textfile.ShellQuote(user)
+	flag, known := map[acl.ResourceType]string{
+		acl.Topic: " --topic " + name, acl.Group: " --group " + name, acl.TransactionalID: " --transactional-id " + name, acl.Cluster: " --cluster",
+	}[a.Type()]
+	switch {
+	case !known:
+		return "add it with quire kafka-acls"
+	case a.Type() == acl.Topic && op == acl.Describe:
+		return run + " --producer" + flag + ", or the same with --consumer"
+	case a.Type() == acl.TransactionalID || (a.Type() == acl.Topic && op == acl.Write):
+		return run + " --producer" + flag
+	case a.Type() != acl.Cluster && (op == acl.Read || op == acl.Describe):
+		return run + " --consumer" + flag
+	}
+	return run + " --operation " + op.String() + flag
 }

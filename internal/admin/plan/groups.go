@@ -126,7 +126,7 @@ func (r *Reset) Preview() *Preview {
 	p.Sayf(Plain, "On %s, the group will read %s again and skip %d.",
 		units.Count(moved, "partition"), units.Count(repeats, "offset"), skips)
 	if uncommitted > 0 {
-		p.Sayf(Plain, "Of those that it skips, %d are in partitions where it has no committed offset.", uncommitted)
+		p.Sayf(Plain, "Partitions where it has no committed offset have %d of those that it skips.", uncommitted)
 	}
 	if r.group.HasMembers {
 		p.Sayf(Warning, "The group is running. All its members pause for a rebalance, and continue from the committed offsets.")

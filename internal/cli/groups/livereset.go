@@ -339,7 +339,7 @@ func (r *liveReset) show(g *client.ConsumerGroup, commits []client.CommittedOffs
 		fmt.Fprintln(r.out, ".")
 		return
 	}
-	fmt.Fprintln(r.out, ", which rejoin and continue from the new offsets:")
+	fmt.Fprintln(r.out, ", which will rejoin and continue from the new offsets:")
 	for i, m := range g.Members {
 		if i == resetMembersMax {
 			fmt.Fprintf(r.out, "  and %d more\n", len(g.Members)-i)

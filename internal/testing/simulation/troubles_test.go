@@ -119,7 +119,8 @@ func TestADenialIsShownUntilItsRightIsGiven(t *testing.T) {
 			time.Sleep(2 * time.Second)
 		}
 		c.expectTroubles(findings.Denied)
-		c.contains(c.troublesFor("n", ""), `user "shop" keeps being denied DESCRIBE on topic "t": 12 times`, "quire acl add shop")
+		c.contains(c.troublesFor("n", ""), `user "shop" keeps being denied DESCRIBE on topic "t": 12 times`,
+			"quire acl add shop --producer --topic t")
 
 		c.contains(c.troublesFor("viewer", ""), "needs DESCRIBE on CLUSTER")
 		c.allow("viewer", kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeCluster, "kafka-cluster")
