@@ -76,6 +76,9 @@ func (n *Node) ConsoleURL() string { return n.node.ConsoleURL() }
 // SchemaRegistryURL returns the URL of the schema registry, or "" unless "schema.registry.listener" is set.
 func (n *Node) SchemaRegistryURL() string { return n.node.SchemaRegistryURL() }
 
+// HTTPURL returns the URL at which records are written and read, or "" unless "http.listener" is set.
+func (n *Node) HTTPURL() string { return n.node.HTTPURL() }
+
 // Close shuts the node down cleanly, and all its data is on disk afterwards. Requests that are still running when ctx
 // ends lose their connection.
 func (n *Node) Close(ctx context.Context) error { return n.node.Close(ctx) }

@@ -17,6 +17,7 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/wire"
+	"github.com/quire-log/quire/internal/wire/calls"
 )
 
 // nodeReportTarget is the query by which the viewer asks a node for its nodeReport.
@@ -60,12 +61,13 @@ func (sc *selfCheck) cleanStart() bool { return sc.logs.PreviousBrokerEpoch() >=
 func NodeReportAPI(server func() *Server) wire.API {
 	return wire.API{Key: private.AdminKey, Handle: func(ctx context.Context, req *wire.Request) wire.Response {
 		switch a := server(); {
-		case string(req.Body) != nodeReportTarget && !bytes.HasPrefix(req.Body, []byte(debugPrefix)):
+		case len(req.Body) > queryBytesMax || (string(req.Body) != nodeReportTarget && !bytes.HasPrefix(req.Body, []byte(debugPrefix))):
 			return wire.Reply(private.AdminResponse(http.StatusNotFound, []byte("this is a controller listener: ask a broker")))
 		case a == nil:
 			return wire.Reply(private.AdminResponse(http.StatusServiceUnavailable, []byte("the node is starting or stopping")))
 		default:
-			return a.QueryAPI().Handle(ctx, req)
+			req.Waits()
+			return wire.Reply(private.AdminResponse(a.serveCall(ctx, req, calls.Call{Method: http.MethodGet, URL: string(req.Body)})))
 		}
 	}}
 }

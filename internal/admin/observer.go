@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/wire"
 	"github.com/quire-log/quire/internal/wire/clients"
@@ -98,21 +99,25 @@ func (ob *Observer) Measure(key kmsg.Key, handle wire.Handler) wire.Handler {
 }
 
 // countForClient returns the row of a request's sender, or nil. The requests before a login have no user yet, and get no row.
+// Of those without a connection, only the callers of http.listener get one.
 func (ob *Observer) countForClient(key kmsg.Key, req *wire.Request) *clients.Client {
-	conn := req.Conn
-	if conn == nil || key == kmsg.ApiVersions || key == kmsg.SASLHandshake || key == kmsg.SASLAuthenticate {
+	s, conn := req.Session(), req.Conn
+	who := clients.Key{User: s.Principal.Name, ID: s.ClientID, Host: s.Host}
+	switch {
+	case conn == nil && s.ClientID == private.HTTPClientID:
+		req.Row = ob.clients.Bind(nil, who, req.Received)
+		req.Row.Disconnect()
+	case conn == nil || key == kmsg.ApiVersions || key == kmsg.SASLHandshake || key == kmsg.SASLAuthenticate:
 		return nil
-	}
-	who := clients.Key{User: conn.Identity().Name, Host: conn.RemoteIP(), Password: conn.Password()}
-	who.Software, who.Version = conn.ClientSoftware()
-	if req.ClientID != nil {
-		who.ID = *req.ClientID
+	default:
+		who.Password = conn.Password()
+		who.Software, who.Version = conn.ClientSoftware()
+		conn.Client = ob.clients.Bind(conn.Client, who, req.Received)
 	}
 	var produceBytes int64
 	if key == kmsg.Produce {
 		produceBytes = int64(len(req.Body))
 	}
-	conn.Client = ob.clients.Bind(conn.Client, who, req.Received)
-	conn.Client.Requested(req.Received, produceBytes)
-	return conn.Client
+	req.Client().Requested(req.Received, produceBytes)
+	return req.Client()
 }

@@ -5,35 +5,33 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/security/quota"
 	"github.com/quire-log/quire/internal/wire"
+	"github.com/quire-log/quire/internal/wire/calls"
 )
 
 // queryBytesMax bounds the path and query of a request over a Kafka listener.
 const queryBytesMax = 1 << 20
 
-// QueryAPI serves the routes on Kafka listeners, to other nodes and to Quire's commands.
-func (a *Server) QueryAPI() wire.API {
-	return wire.API{Key: private.AdminKey, Handle: func(ctx context.Context, req *wire.Request) wire.Response {
-		if len(req.Body) > queryBytesMax {
-			return wire.Reply(private.AdminResponse(http.StatusRequestURITooLong, []byte("the query is too long")))
-		}
-		req.Waits()
-		req.Authorizer = a.node.Authorizer
-		defer a.throttle(req, time.Now())
-		r, err := http.NewRequestWithContext(acl.NewContext(ctx, req.Session()), http.MethodGet, string(req.Body), nil)
-		if err != nil {
-			return wire.Reply(private.AdminResponse(http.StatusBadRequest, []byte(err.Error())))
-		}
-		if denial := authorize(req.Session(), r); denial != nil {
-			return wire.Reply(private.AdminResponse(http.StatusForbidden, []byte(denial.String())))
-		}
-		b := &bufferedResponse{header: http.Header{}, status: http.StatusOK}
-		a.ServeHTTP(b, r)
-		return wire.Reply(private.AdminResponse(b.status, b.Bytes()))
-	}}
+// Calls serves the routes on Kafka listeners, to other nodes and to Quire's commands.
+func (a *Server) Calls() calls.Handler {
+	return calls.Handler{Serve: a.serveCall, BytesMax: queryBytesMax, ForClients: true}
+}
+
+func (a *Server) serveCall(ctx context.Context, req *wire.Request, c calls.Call) (status int, body []byte) {
+	req.Authorizer = a.node.Authorizer
+	defer a.throttle(req, time.Now())
+	r, err := http.NewRequestWithContext(acl.NewContext(ctx, req.Session()), c.Method, c.URL, nil)
+	if err != nil {
+		return http.StatusBadRequest, []byte(err.Error())
+	}
+	if denial := authorize(req.Session(), r); denial != nil {
+		return http.StatusForbidden, []byte(denial.String())
+	}
+	b := &bufferedResponse{header: http.Header{}, status: http.StatusOK}
+	a.ServeHTTP(b, r)
+	return b.status, b.Bytes()
 }
 
 // throttle charges the duration of a query to the client's request quota, including the time that other brokers spend on it.

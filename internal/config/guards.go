@@ -101,7 +101,7 @@ func CheckCordoned(l Layers) error {
 }
 
 // HTTPListeners are the settings with the address of an HTTP server.
-var HTTPListeners = []string{"admin.listener", "console.listener", "schema.registry.listener"}
+var HTTPListeners = []string{"admin.listener", "console.listener", "schema.registry.listener", "http.listener"}
 
 // checkPorts refuses two addresses that cannot both be bound.
 func checkPorts(static map[string]string, l Layers) error {
@@ -130,7 +130,7 @@ func checkPorts(static map[string]string, l Layers) error {
 // ignoredPrefixes warns of listener.name.NAME.* keys that apply to no listener. Kafka ignores them silently.
 func ignoredPrefixes(l Layers) (warnings []string) {
 	protocols, _ := protocolMap(l) // validated by checkListeners
-	httpNames := []string{AdminListener, ConsoleListener, SchemaRegistryListener}
+	httpNames := []string{AdminListener, ConsoleListener, SchemaRegistryListener, HTTPListener}
 	for _, key := range slices.Sorted(maps.Keys(l.Static)) {
 		if rest, ok := strings.CutPrefix(key, "listener.name."); ok {
 			switch name, _, _ := strings.Cut(rest, "."); {

@@ -11,6 +11,9 @@ const ConsoleListener = "CONSOLE_HTTP"
 // SchemaRegistryListener is the same for schema.registry.listener.
 const SchemaRegistryListener = "SCHEMA_REGISTRY_HTTP"
 
+// HTTPListener is the same for http.listener.
+const HTTPListener = "RECORDS_HTTP"
+
 // ListenerPrefix starts the keys that apply to one listener.
 func ListenerPrefix(listener string) string {
 	return "listener.name." + strings.ToLower(listener) + "."

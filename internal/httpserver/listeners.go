@@ -53,6 +53,7 @@ func NeedsLogin(listeners []Listener) bool {
 type Exposure struct {
 	// Prefix begins the server's settings: "console" or "schema.registry".
 	Prefix        string
+	Name          string // of the server, if Prefix does not tell it
 	Loopback      bool
 	TLS           bool
 	AllowInsecure bool // the setting allow.insecure under Prefix
@@ -60,7 +61,7 @@ type Exposure struct {
 	BesideOpenListener bool
 }
 
-func (e Exposure) name() string { return strings.ReplaceAll(e.Prefix, ".", " ") }
+func (e Exposure) name() string { return cmp.Or(e.Name, strings.ReplaceAll(e.Prefix, ".", " ")) }
 
 // Check refuses to serve other machines without a login, or with less encryption than the listeners have.
 func (e Exposure) Check(listeners []Listener) error {

@@ -9,6 +9,8 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -121,4 +123,13 @@ func serverContext(r *http.Request) context.Context {
 func RemoteAddress(r *http.Request) netip.Addr {
 	a, _ := netip.ParseAddrPort(r.RemoteAddr) // always valid over TCP
 	return a.Addr().Unmap()
+}
+
+// IsKnownHost reports whether a request names an IP address, localhost or one of some hosts. Any other name may be one that a web page
+// has pointed at this server.
+func IsKnownHost(r *http.Request, hosts []string) bool {
+	host := strings.TrimSuffix((&url.URL{Host: r.Host}).Hostname(), ".")
+	known := func(name string) bool { return name != "" && strings.EqualFold(name, host) }
+	_, err := netip.ParseAddr(host)
+	return err == nil || known("localhost") || slices.ContainsFunc(hosts, known)
 }

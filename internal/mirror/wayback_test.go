@@ -23,9 +23,9 @@ import (
 	"github.com/quire-log/quire/internal/mirror"
 	"github.com/quire-log/quire/internal/mirror/copying"
 	"github.com/quire-log/quire/internal/mirror/switching"
-	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/transfer"
+	"github.com/quire-log/quire/internal/wire/calls"
 	"github.com/quire-log/quire/quiretest"
 )
 
@@ -537,7 +537,7 @@ func TestLateSchemasReplaceNoneThatIsRegisteredAtTheSameTime(t *testing.T) {
 		p.to.failOver()
 		var live string
 		p.to.setHook(func(req kmsg.Request, send func() (kmsg.Response, error)) (kmsg.Response, error) {
-			writes := req.Key() == private.SchemaRegistryKey || req.Key() == kmsg.Produce.Int16()
+			writes := calls.ServiceOf(req) == calls.Registry || req.Key() == kmsg.Produce.Int16()
 			if writes && live == "" {
 				live = p.to.registerField("live")
 			}

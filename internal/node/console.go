@@ -41,17 +41,18 @@ func (h *services) newConsoleAPI() *rest.API {
 		ID: h.id, ClusterID: h.clusterID, IsBroker: h.broker.isBroker(), Image: h.broker.image, Config: h.cfg.layers,
 		Server: func() *wire.Server { return h.server }, Authorizer: h.access.authorizer, Memory: h.memory, Log: h.log,
 		Listeners: h.consoleLogins, Passwords: h.passwords, SingleSignOn: h.singleSignOn,
-		InterBrokerListener: h.cfg.fileLayers().InterBrokerListener(),
-		Admin:               h.admin, Logs: h.logs, Replicas: h.broker.replicas, Brokers: h.broker.peers, Schemas: h.schemaRegistry,
+		Kafka: h.kafkaCalls(h.broker.peers),
+		Admin: h.admin, Logs: h.logs, Replicas: h.broker.replicas, Brokers: h.broker.peers, Schemas: h.schemaRegistry,
 		LogConfig: h.cfg.logConfigWith, ConsoleURL: h.advertisedConsoleURL, BuiltInRegistry: h.builtInRegistry,
 		RemoteLookups: h.broker.runRemoteLookups,
 	})
 }
 
 func (w *ports) ownLoginListeners() (all []httpserver.Listener) {
+	interBroker := w.cfg.fileLayers().InterBrokerListener()
 	for _, l := range w.listeners {
 		if !l.controller {
-			demands := httpserver.Listener{Name: l.name, Login: l.login, InterBroker: l.name == w.cfg.fileLayers().InterBrokerListener()}
+			demands := httpserver.Listener{Name: l.name, Login: l.login, InterBroker: l.name == interBroker}
 			if secure := w.tls[l.name]; secure != nil {
 				current := secure.Config()
 				demands.TLS, demands.Certificate = true, current.RequiresCertificate()
@@ -129,9 +130,10 @@ func (h *services) advertisedConsoleURL() string {
 	return ""
 }
 
-func (w *ports) consoleHosts() []string {
-	bound, _, _ := net.SplitHostPort(w.cfg.Console.Listener) // validated by its row
-	hosts := append([]string{bound}, w.cfg.Console.AllowedHosts...)
+// hostsOf returns the names of an HTTP listener.
+func (w *ports) hostsOf(address string, allowed []string) []string {
+	bound, _, _ := net.SplitHostPort(address) // validated by its row
+	hosts := append([]string{bound}, allowed...)
 	for _, l := range w.listeners {
 		hosts = append(hosts, l.endpoint().Host)
 	}

@@ -12,8 +12,8 @@ import (
 
 // httpListeners are the node's open HTTP listeners. Each is zero if the node does not have it.
 type httpListeners struct {
-	adminAddr         string
-	registry, console *httpserver.Server
+	adminAddr                  string
+	registry, records, console *httpserver.Server
 }
 
 // listen opens the broker listeners and the HTTP listeners.
@@ -25,6 +25,9 @@ func (h *services) listen(consoleByDefault bool) (l httpListeners, err error) {
 		return l, err
 	}
 	if l.registry, err = h.listenRegistry(); err != nil {
+		return l, err
+	}
+	if l.records, err = h.listenHTTP(); err != nil {
 		return l, err
 	}
 	l.console, err = h.listenConsole(consoleByDefault) // last, so that its default port yields to a listener
@@ -99,7 +102,7 @@ func (h *services) listenConsole(byDefault bool) (*httpserver.Server, error) {
 	o := webconsole.Options{
 		NodeID: h.id, API: h.consoleAPI, Listeners: h.consoleLogins, Exposure: h.net.consoleExposure(),
 		ClusterID: h.clusterID, Passwords: h.passwords, SingleSignOn: h.singleSignOn,
-		TLS: h.net.httpTLS(config.ConsoleListener), Hosts: h.net.consoleHosts(), Log: h.log, Memory: h.memory,
+		TLS: h.net.httpTLS(config.ConsoleListener), Hosts: h.net.hostsOf(address, h.cfg.Console.AllowedHosts), Log: h.log, Memory: h.memory,
 	}
 	server := webconsole.Start(l, o)
 	h.closeFirst(server.Close)

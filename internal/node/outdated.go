@@ -12,6 +12,7 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/wire"
+	"github.com/quire-log/quire/internal/wire/calls"
 )
 
 // publishPatience is how long a broker that is fenced or unfit may take to publish the metadata that says so.
@@ -83,8 +84,11 @@ func (b *session) outdated() bool {
 
 // noteUnanswered reports a request that waits for another broker, if a client's write depends on it.
 func (b *session) noteUnanswered(other int32, req kmsg.Request) {
+	if s := calls.ServiceOf(req); s == calls.Registry || s == calls.RegistryLog {
+		b.quorum.sensor.NoteUnanswered(other)
+	}
 	switch kmsg.Key(req.Key()) {
-	case kmsg.Produce, kmsg.AddPartitionsToTxn, kmsg.WriteTxnMarkers, kmsg.Key(private.SchemaLeaderKey),
+	case kmsg.Produce, kmsg.AddPartitionsToTxn, kmsg.WriteTxnMarkers,
 		kmsg.InitializeShareGroupState, kmsg.ReadShareGroupState, kmsg.WriteShareGroupState:
 		b.quorum.sensor.NoteUnanswered(other)
 	}

@@ -61,7 +61,7 @@ func readPorts(p *process, cfg *configuration, o Options) (_ *ports, err error) 
 	if w.openID, err = cfg.singleSignOn(); err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(w.checkConsole(), w.checkRegistry()); err != nil {
+	if err := cmp.Or(w.checkConsole(), w.checkRegistry(), w.checkHTTP()); err != nil {
 		return nil, err
 	}
 	if w.atControllers, w.atBrokers, err = w.readPeerLogins(); err != nil {
@@ -100,6 +100,9 @@ func (w *ports) reserve() error {
 		return err
 	}
 	if err := w.tryHTTPPort("console.listener", w.cfg.Console.ConfiguredListener); err != nil {
+		return err
+	}
+	if err := w.tryHTTPPort("http.listener", w.cfg.HTTP.Listener); err != nil {
 		return err
 	}
 	if err := w.tryHTTPPort("schema.registry.listener", w.cfg.SchemaRegistry.Listener); err != nil {

@@ -29,7 +29,7 @@ func (h *services) newRegistry() *schemaregistry.Registry {
 		ReplicationFactor: func() int16 {
 			return coordinator.TopicSpec(coordinator.OffsetsTopic, h.cfg.newTopicLayers()(b.image())).ReplicationFactor
 		},
-		InterBrokerListener: h.cfg.fileLayers().InterBrokerListener(), Authorizer: h.access.authorizer, Audit: h.access.audit, Log: h.log,
+		Authorizer: h.access.authorizer, Audit: h.access.audit, Log: h.log,
 		Memory:     h.memory,
 		BatchBytes: func() int { return int(h.cfg.logConfig(b.image(), schemaregistry.Topic).MaxMessageBytes) },
 		Compacted: func() bool {
@@ -42,13 +42,19 @@ func (h *services) newRegistry() *schemaregistry.Registry {
 }
 
 func (w *ports) registryExposure() httpserver.Exposure {
-	host, _, _ := net.SplitHostPort(w.cfg.SchemaRegistry.Listener) // validated by its row
+	r := w.cfg.SchemaRegistry
+	return w.exposureBesideKafka("schema.registry", r.Listener, config.SchemaRegistryListener, r.AllowInsecure)
+}
+
+// exposureBesideKafka is for an HTTP listener that offers no more than the Kafka listeners do.
+func (w *ports) exposureBesideKafka(prefix, address, listenerName string, allowInsecure bool) httpserver.Exposure {
+	host, _, _ := net.SplitHostPort(address) // validated by its row
 	servesOtherMachines := func(l *listener) bool { return !l.controller && !config.IsLoopback(l.host) }
 	return httpserver.Exposure{
-		Prefix:             "schema.registry",
+		Prefix:             prefix,
 		Loopback:           config.IsLoopback(host),
-		TLS:                w.tls[config.SchemaRegistryListener] != nil,
-		AllowInsecure:      w.cfg.SchemaRegistry.AllowInsecure,
+		TLS:                w.tls[listenerName] != nil,
+		AllowInsecure:      allowInsecure,
 		BesideOpenListener: slices.ContainsFunc(w.listeners, servesOtherMachines),
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/quire-log/quire/internal/serde"
 	"github.com/quire-log/quire/internal/webconsole/rest"
 	"github.com/quire-log/quire/internal/wire"
+	"github.com/quire-log/quire/internal/wire/calls"
 )
 
 // services are what a node answers requests with: the server of Kafka's APIs, the admin routes, the web console and the schema registry.
@@ -93,7 +94,14 @@ func (h *services) apiTable() []wire.API {
 
 // relayAPIs carry the requests of other nodes' admin routes, consoles and schema registries.
 func (h *services) relayAPIs() []wire.API {
-	apis := append(h.registry.APIs(), h.admin.QueryAPI(), h.consoleAPI.RelayAPI())
+	registry, registryLog := h.registry.Calls()
+	apis := calls.Server{
+		Authorizer: h.access.authorizer, InterBrokerListener: h.cfg.fileLayers().InterBrokerListener(),
+		Handlers: map[calls.Service]calls.Handler{
+			calls.Admin: h.admin.Calls(), calls.Console: h.consoleAPI.Calls(), calls.Registry: registry, calls.RegistryLog: registryLog,
+			calls.KafkaAPI: h.kafkaCalls(h.broker.peers).Handler(),
+		},
+	}.APIs()
 	for i, row := range apis {
 		apis[i] = asReport(row)
 	}

@@ -41,6 +41,9 @@ func (w *ports) loadTLS() (map[string]*tlsconfig.Reloader, error) {
 	if w.cfg.Console.TLS {
 		served[config.ConsoleListener] = true
 	}
+	if w.cfg.HTTP.TLS {
+		served[config.HTTPListener] = true
+	}
 	if w.cfg.SchemaRegistry.TLS {
 		served[config.SchemaRegistryListener] = true
 	}

@@ -17,25 +17,27 @@ const (
 
 // API keys of broker listeners.
 const (
-	// AdminKey runs a GET of an admin route. The request is the path and query. The response is a two-byte HTTP status and the body.
-	// A controller listener serves it too, but only for the node's own report and `/debug/`.
+	// AdminKey carries every HTTP-like request: those of the admin routes, the console and the schema registry. Package calls has the
+	// format. A controller listener serves it too, but only for the node's own report and `/debug/`.
 	AdminKey int16 = 30100
-	// ConsoleKey relays a request of the web console, with its caller, as JSON. The response is encoded like that of AdminKey.
-	ConsoleKey int16 = 30110
 	// BackupKey serves backups, restores and mirrors. The request is a four-byte length, JSON of that length, and the batches of its
 	// writes. The response is JSON.
 	BackupKey int16 = 30120
 	// EraseKey serves the counts, scans and reports of an erasure, and removes stray directories. Request and response are JSON.
 	EraseKey int16 = 30121
-	// SchemaRegistryKey runs a request of the schema registry's API as the connection's principal. The request is JSON with its method,
-	// URL and body. The response is encoded like that of AdminKey.
-	SchemaRegistryKey int16 = 30130
-	// SchemaLeaderKey asks the leader of _schemas for its committed batches from an offset, or relays a change with its caller, as JSON.
-	// The response is encoded like that of AdminKey. The body of a read is a line of JSON, and then the batches.
-	SchemaLeaderKey int16 = 30131
 	// LinkKey shows another broker that it reaches this one. Request and response are empty.
 	LinkKey int16 = 30140
 )
+
+// API keys by which 0.8.0 sends some of the requests of AdminKey. Only package calls uses them.
+const (
+	ConsoleKey        int16 = 30110
+	SchemaRegistryKey int16 = 30130
+	SchemaLeaderKey   int16 = 30131
+)
+
+// HTTPClientID is the client id of the requests that a broker makes for the callers of its http.listener.
+const HTTPClientID = "quire-http"
 
 // Tagged fields of Kafka's requests and records. Clients need not send them, and Kafka ignores them. A number is unique only within
 // its request or record.
@@ -100,6 +102,8 @@ const (
 	RegistryFeature Feature = "quire.registry.version"
 	// GroupsFeature says that the broker applies the groups of a request that another node relays.
 	GroupsFeature Feature = "quire.groups.version"
+	// CallsFeature says that the broker serves all of package calls under AdminKey.
+	CallsFeature Feature = "quire.calls.version"
 	// GroupsClaimFeature says that the broker has sasl.oauthbearer.groups.claim.name. A single node announces it too.
 	GroupsClaimFeature Feature = "quire.groups.claim.version"
 )
@@ -112,6 +116,6 @@ var (
 	}
 	BrokerFeatures = append([]Feature{
 		PingFeature, "quire.restore.version", "quire.retention.version", "quire.erase.version", "quire.validation.version",
-		"quire.mirror.version", GroupsFeature,
+		"quire.mirror.version", GroupsFeature, CallsFeature,
 	}, ControllerFeatures...)
 )

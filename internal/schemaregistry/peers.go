@@ -2,59 +2,54 @@ package schemaregistry
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
-	"net/netip"
 	"sync"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/security/auth"
-	"github.com/quire-log/quire/internal/security/routeacl"
 	"github.com/quire-log/quire/internal/wire"
+	"github.com/quire-log/quire/internal/wire/calls"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
 
-// messageBytesMax has room for a request body in base 64.
-const messageBytesMax = 2 * bodyBytesMax
-
-// A leaderRequest is what a node asks of the topic's leader: to read, or to run a request that changes something.
-type leaderRequest struct {
-	Read *position `json:",omitempty"`
-
-	Change    *Request `json:",omitempty"`
-	Principal auth.Principal
-	Host      netip.Addr
-	// Internal means that the caller is the node itself, to which no ACLs apply.
-	Internal bool
-}
-
-// APIs returns the handlers of private.SchemaRegistryKey and private.SchemaLeaderKey.
-func (r *Registry) APIs() []wire.API {
-	api := func(key int16, serve func(context.Context, *wire.Request) Response) wire.API {
-		return wire.API{Key: key, Handle: func(ctx context.Context, req *wire.Request) wire.Response {
-			req.Authorizer = r.options.Authorizer
-			response := failure(errorf(http.StatusRequestEntityTooLarge, "The request exceeds %d bytes", bodyBytesMax))
-			if len(req.Body) <= messageBytesMax {
-				response = serve(ctx, req)
-			}
-			return wire.Reply(private.AdminResponse(response.Status, response.Body))
-		}}
+// Calls returns the handlers of calls.Registry and calls.RegistryLog.
+func (r *Registry) Calls() (api, log calls.Handler) {
+	handler := func(serve func(context.Context, *wire.Request, calls.Call) Response) calls.Handler {
+		return calls.Handler{
+			BytesMax: bodyBytesMax, Refuse: refuseCall,
+			Serve: func(ctx context.Context, req *wire.Request, c calls.Call) (int, []byte) {
+				response := serve(ctx, req, c)
+				return response.Status, response.Body
+			},
+		}
 	}
-	return []wire.API{api(private.SchemaRegistryKey, r.serveClient), api(private.SchemaLeaderKey, r.serveNode)}
+	api, log = handler(r.serveCall), handler(r.serveLog)
+	api.ForClients = true
+	return api, log
 }
 
-// serveClient serves a command, as the principal of its Kafka connection.
-func (r *Registry) serveClient(ctx context.Context, req *wire.Request) Response {
-	var request Request
-	if err := json.Unmarshal(req.Body, &request); err != nil {
-		return failure(errorf(http.StatusBadRequest, "The request cannot be read: %v", err))
+func refuseCall(status int, text string) []byte {
+	if status == http.StatusForbidden {
+		status = codeForbidden
+	}
+	return failure(errorf(status, "The schema registry refuses the request: %s", text)).Body
+}
+
+// serveCall serves a command as the principal of its Kafka connection, or a change that another node relays to the topic's leader.
+func (r *Registry) serveCall(ctx context.Context, req *wire.Request, c calls.Call) Response {
+	request := Request{Method: c.Method, URL: c.URL, Body: c.Body}
+	if c.For != nil {
+		session := acl.Session{Principal: c.For.Principal, Host: c.For.Host, ClientID: clientID}
+		if *c.For != (calls.Caller{}) { // no ACLs apply to the node itself
+			session.Authorizer = r.options.Authorizer
+		}
+		return r.whole(ctx, r.serve(ctx, session, request, true))
 	}
 	if !r.options.Enabled && request.URL != lateURL {
 		return failure(errorf(StatusOff, "The schema registry is off on broker %d: set schema.registry.listener", r.options.NodeID))
@@ -64,26 +59,13 @@ func (r *Registry) serveClient(ctx context.Context, req *wire.Request) Response 
 	return response
 }
 
-// serveNode serves another node. The request names its own caller, so no client may send it.
-func (r *Registry) serveNode(ctx context.Context, req *wire.Request) Response {
-	permission := routeacl.Needs(private.SchemaLeaderKey, routeacl.Any)
-	if req.Conn.Listener() != r.options.InterBrokerListener || permission.Check(req.Session(), routeacl.Subject{}) != nil {
-		return failure(errorf(codeForbidden, "A node's request to the schema registry needs the inter-broker listener, "+
-			"and CLUSTER_ACTION and ALTER on the cluster: add the nodes to super.users"))
-	}
-	var request leaderRequest
-	body := bytes.TrimPrefix(req.Body, []byte(private.GroupsMark))
-	if err := json.Unmarshal(body, &request); err != nil || (request.Read == nil && request.Change == nil) {
+// serveLog answers with a line of JSON, and then the committed batches from a position.
+func (r *Registry) serveLog(_ context.Context, _ *wire.Request, call calls.Call) Response {
+	var from position
+	if err := json.Unmarshal(call.Body, &from); err != nil {
 		return failure(errorf(http.StatusBadRequest, "The request of another node cannot be read"))
 	}
-	if request.Change != nil {
-		session := acl.Session{Principal: request.Principal, Host: request.Host, ClientID: clientID}
-		if !request.Internal {
-			session.Authorizer = r.options.Authorizer
-		}
-		return r.whole(ctx, r.serve(ctx, session, *request.Change, true))
-	}
-	c, err := r.readOwn(*request.Read)
+	c, err := r.readOwn(from)
 	response := respond(c, err)
 	if err == nil {
 		response.Body = append(append(response.Body, '\n'), c.batches...)
@@ -96,7 +78,11 @@ func (r *Registry) readFrom(ctx context.Context, l leader, from position) (c chu
 	if l.broker == r.options.NodeID {
 		return r.readOwn(from)
 	}
-	response, err := r.ask(ctx, l, leaderRequest{Read: &from})
+	body, err := json.Marshal(from)
+	if err != nil {
+		return c, err
+	}
+	response, err := r.ask(ctx, l, calls.Call{Service: calls.RegistryLog, Method: http.MethodGet, URL: "/", Body: body, For: &calls.Caller{}})
 	if err != nil {
 		return c, err
 	}
@@ -113,13 +99,11 @@ func (r *Registry) readFrom(ctx context.Context, l leader, from position) (c chu
 
 // relay has the leader run a request.
 func (r *Registry) relay(ctx context.Context, l leader, c *call) (Response, error) {
-	s := c.session
-	if b := r.options.Image.Load().Broker(l.broker); s.Principal.Groups != "" && b != nil && !b.Has(private.GroupsFeature) {
-		return Response{}, errorf(codeStoreFailed, "Broker %d leads the topic %s, and cannot apply the ACLs of your groups: "+
-			"upgrade it to Quire 0.8.0 or later", l.broker, Topic)
+	call, s := c.request.call(), c.session
+	if call.For = (&calls.Caller{}); s != (acl.Session{}) {
+		call.For = &calls.Caller{Principal: cmp.Or(s.Principal, auth.Anonymous), Host: s.Host}
 	}
-	request := leaderRequest{Change: &c.request, Principal: s.Principal, Host: s.Host, Internal: s == acl.Session{}}
-	response, err := r.ask(ctx, l, request)
+	response, err := r.ask(ctx, l, call)
 	if err != nil {
 		return response, c.outcomeUnknown(err)
 	}
@@ -130,14 +114,7 @@ func (r *Registry) relay(ctx context.Context, l leader, c *call) (Response, erro
 }
 
 // ask sends a request to the leader, and waits only while that broker leads. So a silent broker costs no more than its failover.
-func (r *Registry) ask(ctx context.Context, l leader, request leaderRequest) (Response, error) {
-	body, err := json.Marshal(request)
-	if err != nil {
-		return Response{}, err
-	}
-	if request.Principal.Groups != "" {
-		body = append([]byte(private.GroupsMark), body...)
-	}
+func (r *Registry) ask(ctx context.Context, l leader, c calls.Call) (Response, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	var watcher sync.WaitGroup
 	defer watcher.Wait()
@@ -151,7 +128,7 @@ func (r *Registry) ask(ctx context.Context, l leader, request leaderRequest) (Re
 			cancel()
 		}
 	})
-	response, err := readResponse(r.options.Brokers.Request(ctx, l.broker, &private.Message{APIKey: private.SchemaLeaderKey, Body: body}))
+	response, err := responseOf(calls.Send(ctx, r.options.Brokers, r.options.Image.Load(), l.broker, c))
 	if err != nil {
 		return response, fmt.Errorf("its leader, broker %d, does not answer, or runs a version without a schema registry: %s",
 			l.broker, peer.Explain(err))
@@ -159,8 +136,11 @@ func (r *Registry) ask(ctx context.Context, l leader, request leaderRequest) (Re
 	return response, nil
 }
 
-func readResponse(resp kmsg.Response, err error) (Response, error) {
-	body, status, err := private.ReadAdminResponse(resp, err)
+func (r Request) call() calls.Call {
+	return calls.Call{Service: calls.Registry, Method: r.Method, URL: r.URL, Body: r.Body}
+}
+
+func responseOf(body []byte, status int, err error) (Response, error) {
 	return Response{Status: status, Body: body}, err
 }
 

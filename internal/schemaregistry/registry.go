@@ -62,11 +62,10 @@ type Options struct {
 	// protection overrides it, and that ends when the registry is turned off.
 	Compacted func() bool
 
-	InterBrokerListener string
-	Authorizer          *acl.Authorizer
-	Audit               *audit.Log
-	Memory              *memory.Budget // nil: that of the process
-	Log                 *slog.Logger
+	Authorizer *acl.Authorizer
+	Audit      *audit.Log
+	Memory     *memory.Budget // nil: that of the process
+	Log        *slog.Logger
 }
 
 // A Registry answers the requests of the API. It is safe for concurrent use.

@@ -3,17 +3,16 @@ package schemaregistry
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"io"
 	"net/http"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/private"
+	"github.com/quire-log/quire/internal/wire/calls"
 )
 
-// StatusOff is the HTTP status with which a broker without schema.registry.listener answers private.SchemaRegistryKey.
+// StatusOff is the HTTP status with which a broker without schema.registry.listener answers a command.
 const StatusOff = http.StatusNotImplemented
 
 // A Transport lets an HTTP client of the API reach the registry without its listener. The scheme and host of a URL are ignored.
@@ -43,10 +42,6 @@ func (t Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 // or login of its own.
 func OverKafka(broker kmsg.Requestor) Transport {
 	return func(ctx context.Context, request Request) (Response, error) {
-		body, err := json.Marshal(request)
-		if err != nil {
-			return Response{}, err
-		}
-		return readResponse(broker.Request(ctx, &private.Message{APIKey: private.SchemaRegistryKey, Body: body}))
+		return responseOf(calls.SendAsClient(ctx, broker, request.call()))
 	}
 }

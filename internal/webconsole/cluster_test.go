@@ -58,5 +58,5 @@ func TestRedriveAndClientsCoverTheCluster(t *testing.T) {
 	must.Get(create.RequestWith(t.Context(), producer))
 	cluster.Kill(3)
 	c.want("GET /clients", 200, "broker 3")
-	c.want("GET /clients?topic=alone&brief=true", 200, `"total":0,"produceRate":0,"consumeRate":0}`) // nothing is missing
+	c.want("GET /clients?topic=alone&brief=true", 200, `"total":0,"produceRate":0,"consumeRate":0,"clients":[]}`) // nothing is missing
 }

@@ -3,22 +3,19 @@ package webconsole
 import (
 	"mime"
 	"net/http"
-	"net/netip"
 	"net/url"
-	"slices"
-	"strings"
 
+	"github.com/quire-log/quire/internal/httpserver"
 	"github.com/quire-log/quire/internal/webconsole/rest"
 )
 
 // checkHost prevents DNS rebinding: a foreign page has neither an IP address nor a known name as its Host. keeps I2
 func (s *handler) checkHost(r *http.Request) error {
-	host := strings.TrimSuffix((&url.URL{Host: r.Host}).Hostname(), ".")
-	known := func(name string) bool { return name != "" && strings.EqualFold(name, host) }
-	if _, err := netip.ParseAddr(host); err == nil || known("localhost") || slices.ContainsFunc(s.options.Hosts, known) {
+	if httpserver.IsKnownHost(r, s.options.Hosts) {
 		return nil
 	}
-	return rest.Errorf(http.StatusForbidden, "the host name %.100q is refused to prevent DNS rebinding: add it to console.allowed.hosts", host)
+	return rest.Errorf(http.StatusForbidden, "the host name %.100q is refused to prevent DNS rebinding: add it to console.allowed.hosts",
+		(&url.URL{Host: r.Host}).Hostname())
 }
 
 // checkOrigin refuses API requests of other origins, reads included. For browsers that name no origin, a POST must be

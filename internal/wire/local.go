@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/panics"
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/security/acl"
 )
 
@@ -18,33 +19,52 @@ type LocalClient struct {
 	Session acl.Session
 }
 
-// Request runs the handler at the highest common version, and waits out the throttle time of its response.
-func (c LocalClient) Request(ctx context.Context, m kmsg.Request) (kmsg.Response, error) {
-	defer panics.EndProcess() // the caller may be a handler of net/http. keeps I3
-	api := c.Server.apis[m.Key()]
+// EncodeLocal gives a request the highest version that this server has, and returns its body.
+func (s *Server) EncodeLocal(m kmsg.Request) ([]byte, error) {
+	api := s.apis[m.Key()]
 	if api == nil {
 		return nil, fmt.Errorf("this node does not serve %s", kmsg.NameForKey(m.Key()))
 	}
 	m.SetVersion(min(api.Max, m.MaxVersion()))
-	body, err := Encode(m)
+	return Encode(m)
+}
+
+// RunLocal runs the handler of a request that has no connection, and returns the body of its response.
+func (s *Server) RunLocal(ctx context.Context, session acl.Session, key, version int16, body []byte) ([]byte, error) {
+	defer panics.EndProcess() // the caller may be a handler of net/http. keeps I3
+	api := s.apis[key]
+	if api == nil || version < api.Min || version > api.Max {
+		return nil, fmt.Errorf("this node does not serve version %d of %s", version, kmsg.NameForKey(key))
+	}
+	req := NewRequest(key, version, &session.ClientID, body)
+	req.OnBehalfOf(session.Principal, session.Host)
+	return api.Handle(ctx, req).Await(ctx).encode()
+}
+
+// Request runs the handler at the highest common version, and waits out the throttle time of its response.
+func (c LocalClient) Request(ctx context.Context, m kmsg.Request) (kmsg.Response, error) {
+	body, err := c.Server.EncodeLocal(m)
+	if err == nil {
+		body, err = c.Server.RunLocal(ctx, c.Session, m.Key(), m.GetVersion(), body)
+	}
 	if err != nil {
 		return nil, err
 	}
-	req := NewRequest(m.Key(), m.GetVersion(), &c.Session.ClientID, body)
-	req.OnBehalfOf(c.Session.Principal, c.Session.Host)
 	resp := m.ResponseKind()
-	if err := api.Handle(ctx, req).Await(ctx).Decode(resp); err != nil {
+	if err := resp.ReadFrom(body); err != nil {
 		return nil, err
 	}
+	AwaitThrottle(ctx, resp)
+	return resp, nil
+}
+
+// AwaitThrottle waits out the throttle time of a response, or until ctx ends.
+func AwaitThrottle(ctx context.Context, resp kmsg.Response) {
 	if throttled, ok := resp.(kmsg.ThrottleResponse); ok {
 		if ms, _ := throttled.Throttle(); ms > 0 {
-			select {
-			case <-time.After(time.Duration(ms) * time.Millisecond):
-			case <-ctx.Done():
-			}
+			timing.Sleep(ctx, time.Duration(ms)*time.Millisecond)
 		}
 	}
-	return resp, nil
 }
 
 // Decode reads a response that is not pending into m, which has the request's version. It releases the response.

@@ -14,6 +14,7 @@ import (
 	"github.com/quire-log/quire/internal/base/panics"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/security/auth"
+	"github.com/quire-log/quire/internal/wire/clients"
 )
 
 // A Request points into its frame, so no part of it may be used after the handler returns, unless it calls Keep.
@@ -28,6 +29,8 @@ type Request struct {
 	// TooLarge means that a Produce request did not fit in memory. Body has its partitions, without their records.
 	TooLarge bool
 
+	// Row, unless it is nil, stands for the sender of a request without a connection in the table of clients.
+	Row *clients.Client
 	// Authorizer is set by the API table. nil allows everything.
 	Authorizer *acl.Authorizer
 

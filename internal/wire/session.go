@@ -27,10 +27,10 @@ func (r *Request) Session() acl.Session {
 	return s
 }
 
-// Client returns the sender's row in the table of clients. It is nil, and counts nothing, for a request without a connection.
+// Client returns the sender's row in the table of clients. It may be nil, and then counts nothing.
 func (r *Request) Client() *clients.Client {
 	if r.Conn == nil {
-		return nil
+		return r.Row
 	}
 	return r.Conn.Client
 }

@@ -9,8 +9,8 @@ import (
 func (r *Request) Throttle(d time.Duration) {
 	if r.Conn != nil {
 		r.Conn.muted = max(r.Conn.muted, d)
-		r.Conn.Client.Throttled(d)
 	}
+	r.Client().Throttled(d)
 }
 
 // Busy is how long the request was handled until now, or until it began to wait.

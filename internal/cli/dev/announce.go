@@ -18,6 +18,7 @@ type addresses struct {
 	Brokers          []broker `json:"brokers"`
 	Console          string   `json:"console"`
 	SchemaRegistry   string   `json:"schemaRegistry"` // the URLs of all nodes, joined by commas
+	HTTP             string   `json:"http"`           // the same for http.listener
 	Control          string   `json:"control"`
 	Token            string   `json:"token"`
 	PID              int      `json:"pid"`
@@ -41,6 +42,7 @@ func addressesOf(cluster *localcluster.Cluster, c *control) addresses {
 	a.BootstrapServers = strings.Join(cluster.Addrs(), ",")
 	a.ContainerBootstrapServers = strings.Join(cluster.ContainerAddrs(), ",")
 	a.SchemaRegistry = strings.Join(cluster.SchemaRegistryURLs(), ",")
+	a.HTTP = strings.Join(cluster.HTTPURLs(), ",")
 	a.CACertificate, a.Clients = cluster.Authority(), cluster.Clients()
 	return a
 }
@@ -86,6 +88,9 @@ func (r *run) announce(a addresses) error {
 `, controlVariable, a.Control, tokenVariable, a.Token)
 	if r.demo {
 		text.WriteString("Sample producers and consumers are running. Some topics are misconfigured on purpose.\n")
+	}
+	if a.HTTP != "" {
+		fmt.Fprintf(&text, "Records are written and read over HTTP at %s\n", a.HTTP)
 	}
 	if a.SchemaRegistry != "" {
 		fmt.Fprintf(&text, "The schema registry is at %s\n", a.SchemaRegistry)

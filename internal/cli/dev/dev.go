@@ -19,8 +19,9 @@ import (
 )
 
 const about = `Runs a node or a cluster whose data is deleted when it ends. Prints its address, example commands and the URLs of its
-web console and schema registry. quire dev fault delays or fails its requests, and stops its nodes.
+web console, schema registry and HTTP listener. quire dev fault delays or fails its requests, and stops its nodes.
 Without --port, the schema registry takes port 8081 if that is free. --override schema.registry.listener= turns it off.
+A single node's HTTP listener then takes port 8082. --override http.listener= turns it off.
 --json is for a test that starts this command. It prints the addresses as one line once the nodes serve, takes free
 ports, and ends when the process that started it ends.`
 

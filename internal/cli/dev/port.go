@@ -13,6 +13,9 @@ const defaultPort = 9092
 // defaultRegistryPort is where applications look for a schema registry by convention.
 const defaultRegistryPort = 8081
 
+// defaultHTTPPort is that of Confluent's REST Proxy.
+const defaultHTTPPort = 8082
+
 // preferredPort returns first if count ports from it on are free, and otherwise 0, which lets the system choose.
 func preferredPort(first uint16, count int) uint16 {
 	for i := range count {

@@ -76,6 +76,9 @@ func (r *run) serve() (err error) {
 	var injected faults.Set
 	o := localcluster.Options{Nodes: r.brokers, Port: r.port, Log: r.log, Properties: r.properties, Hooks: r.hooks}
 	o.SchemaRegistry, o.SchemaRegistryPort = true, r.registryPort
+	if o.HTTP = true; r.registryPort != 0 && r.brokers == 1 { // the registry of a second broker has that port
+		o.HTTPPort = defaultHTTPPort
+	}
 	o.Hooks.Topics = withoutUnits(o.Hooks.Topics)
 	o.Hooks.Interceptors = append(o.Hooks.Interceptors, faults.AwaitCoordinator)
 	o.Hooks.InjectFrom(&injected)

@@ -22,7 +22,7 @@ const (
 )
 
 // brokerListeners are off in a pod that is only a controller, because it cannot check the clients' logins.
-var brokerListeners = []string{"console.listener", "schema.registry.listener"}
+var brokerListeners = []string{"console.listener", "schema.registry.listener", "http.listener"}
 
 // stores are the settings with which a node or a command presents the nodes' certificate.
 func (p *pod) stores() map[string]string {

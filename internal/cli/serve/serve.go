@@ -164,6 +164,9 @@ func (l launch) run(env command.Env) int {
 		if url := s.node.SchemaRegistryURL(); url != "" {
 			fmt.Fprintf(env.Stdout, "The schema registry is at %s\n", url)
 		}
+		if url := s.node.HTTPURL(); url != "" {
+			fmt.Fprintf(env.Stdout, "Records are written and read over HTTP at %s\n", url)
+		}
 		fmt.Fprintln(env.Stdout, "Ctrl-C or SIGTERM shuts it down cleanly. A second signal stops it immediately.")
 		var announcing sync.WaitGroup
 		if l.container != nil {
@@ -205,6 +208,7 @@ func (l launch) failure(err error) string {
 // otherAddresses are suggested for an HTTP listener whose address is in use.
 var otherAddresses = map[string]string{
 	"admin.listener": "127.0.0.1:19644", "console.listener": "127.0.0.1:18085", "schema.registry.listener": "127.0.0.1:18081",
+	"http.listener": "127.0.0.1:18082",
 }
 
 func (l launch) addressAdvice(err error) string {

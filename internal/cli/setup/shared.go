@@ -10,7 +10,7 @@ import (
 var ownKeys = []string{
 	"process.roles", "node.id", "broker.id", "broker.rack", "log.dir", "log.dirs", "metadata.log.dir", "cordoned.log.dirs",
 	"listeners", "advertised.listeners", "admin.listener", "console.listener", "controller.quorum.bootstrap.servers",
-	"controller.quorum.voters", "log.flush.interval.messages", "schema.registry.listener",
+	"controller.quorum.voters", "log.flush.interval.messages", "schema.registry.listener", "http.listener",
 }
 
 // sharedSettings returns the settings that have one value in the files of all nodes, and do not point into a node's directory.

@@ -47,7 +47,7 @@ func (c *Cluster) Clients() (all []Client) {
 	for _, u := range users {
 		all = append(all, c.security.client(u, c.Addrs(), c.SchemaRegistryURLs()))
 		if addrs := c.ContainerAddrs(); addrs != nil {
-			inContainer := c.security.client(u, addrs, c.registryURLs(c.security.ContainerHost))
+			inContainer := c.security.client(u, addrs, c.urlsOf(registryPrefix, c.security.ContainerHost))
 			inContainer.Container = true
 			all = append(all, inContainer)
 		}

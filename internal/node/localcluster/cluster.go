@@ -30,6 +30,9 @@ type Options struct {
 	SchemaRegistry bool
 	// SchemaRegistryPort is to the registry what Port is to clients, except that a node takes a free port if its own is in use.
 	SchemaRegistryPort int
+	// HTTP and HTTPPort are the same for http.listener.
+	HTTP     bool
+	HTTPPort int
 	// Properties returns further settings of a node. It may be nil.
 	Properties func(id int) map[string]string
 	Log        *slog.Logger

@@ -76,7 +76,10 @@ func (c *Cluster) prepare(o Options) (err error) {
 		if err := c.fixHTTPPorts(p); err != nil {
 			return err
 		}
-		if err := c.prepareRegistry(o, i, p); err != nil {
+		if err := c.prepareHTTP(registryPrefix, o.SchemaRegistry, o.SchemaRegistryPort, i, p); err != nil {
+			return err
+		}
+		if err := c.prepareHTTP(recordsPrefix, o.HTTP, o.HTTPPort, i, p); err != nil {
 			return err
 		}
 		m.options = node.Options{FS: vfs.OS(), Hooks: o.Hooks.TestHooks, Log: o.Log.With("node", i+1), Properties: p}

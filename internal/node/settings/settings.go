@@ -110,6 +110,13 @@ type Static struct {
 		UserPrefix       string   `key:"console.oidc.user.prefix"`
 		AllowedGroups    []string `key:"console.oidc.allowed.groups"`
 	}
+	HTTP struct {
+		Listener       string   `key:"http.listener"`
+		TLS            bool     `key:"http.ssl.enable"`
+		AllowInsecure  bool     `key:"http.allow.insecure"`
+		AllowedOrigins []string `key:"http.allowed.origins"`
+		AllowedHosts   []string `key:"http.allowed.hosts"`
+	}
 	SchemaRegistry struct {
 		Listener      string `key:"schema.registry.listener"`
 		TLS           bool   `key:"schema.registry.ssl.enable"`

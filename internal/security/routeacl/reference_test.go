@@ -40,6 +40,7 @@ var sections = []struct {
 	{private.BackupKey, "Backup routes", "One permission covers all operations. The commands [need more](../how-to/backup.md)."},
 	{private.EraseKey, "Erase routes", "One permission covers all operations. Lists leave out the topics without it."},
 	{private.SchemaLeaderKey, "Schema registry routes", "The node that asks must use the inter-broker listener."},
+	{HTTPRecords, "Routes of the HTTP listener", "[Records over HTTP](../how-to/http.md) describes them."},
 }
 
 func TestReferencePage(t *testing.T) {
@@ -48,7 +49,7 @@ func TestReferencePage(t *testing.T) {
 	page.WriteString(pageHead)
 	for _, s := range sections {
 		fmt.Fprintf(&page, "\n## %s\n\n%s\n\n", s.title, s.text)
-		fmt.Fprintf(&page, "| Route of key %d | Needs | Checked later, by its handler |\n|---|---|---|\n", s.api)
+		page.WriteString("| Route | Needs | Checked later, by its handler |\n|---|---|---|\n")
 		for _, r := range table {
 			if r.API == s.api {
 				fmt.Fprintf(&page, "| `%s` | %s | %s |\n", r.Name, describe(r.Needs), r.Needs.ByHandler)

@@ -15,6 +15,13 @@ type Route struct {
 // Any names the row that applies to every request of an API.
 const Any = "*"
 
+// HTTPRecords stands for http.listener where a route has an API key.
+const HTTPRecords int16 = -1
+
+// Relay is for a request that names its own caller. ClusterAction alone must not let the sender act as a super user.
+// With Alter it could grant itself everything anyway.
+var Relay = on(acl.Cluster, acl.ClusterAction, acl.Alter)
+
 const leavesOut = "Leaves out the topics and groups without Describe"
 
 var (
@@ -24,10 +31,8 @@ var (
 	describeConfigs = on(acl.Cluster, acl.DescribeConfigs)
 	alterUsers      = alterCluster.andByHandler("Describe on the cluster")
 	operate         = on(acl.Cluster, acl.Alter, acl.AlterConfigs, acl.Describe)
-	// relay is for a request that names its own caller. ClusterAction alone must not let the sender act as a super user.
-	// With Alter it could grant itself everything anyway.
-	relay = on(acl.Cluster, acl.ClusterAction, acl.Alter)
 
+	writeTopic    = on(acl.Topic, acl.Write).andByHandler("The registry's permission for a schema that it uses or registers")
 	describeTopic = on(acl.Topic, acl.Describe)
 	explainTopic  = on(acl.Topic, acl.Describe, acl.DescribeConfigs).orUnnamed(alterCluster)
 	deleteRecords = on(acl.Topic, acl.Delete, acl.Describe)
@@ -75,7 +80,7 @@ var table = []Route{
 	{private.AdminKey, "/groups/unread", alterCluster},
 	{private.AdminKey, "/losses", alterCluster},
 
-	{private.ConsoleKey, Any, relay},
+	{private.ConsoleKey, Any, Relay},
 	{private.ConsoleKey, "GET /cluster", describeCluster},
 	{private.ConsoleKey, "GET /health", describeCluster.andByHandler("Leaves out the findings without Alter on the cluster")},
 	{private.ConsoleKey, "GET /findings", alterCluster},
@@ -157,7 +162,13 @@ var table = []Route{
 	{private.BackupKey, Any, alterCluster},
 	{private.EraseKey, Any, on(acl.Topic, acl.Delete)},
 
-	{private.SchemaLeaderKey, Any, relay.andByHandler("The caller's permission on the subject")},
+	{private.SchemaLeaderKey, Any, Relay.andByHandler("The caller's permission on the subject")},
+
+	{HTTPRecords, "GET /topics/{topic}", on(acl.Topic, acl.Read)},
+	{HTTPRecords, "POST /topics/{topic}", writeTopic},
+	{HTTPRecords, "POST /topics/{topic}/partitions/{partition}", writeTopic},
+	{HTTPRecords, "POST /v3/clusters/{cluster}/topics/{topic}/records", writeTopic},
+	{HTTPRecords, "GET /v3/clusters", Permission{}},
 }
 
 // Needs returns the permission of a route. keeps I2

@@ -19,6 +19,7 @@ var subsystems = [][]string{
 	{"node"},
 	{"webconsole"},
 	{"api", "admin", "backup"},
+	{"httprecords"},
 	{"erase", "mirror"},
 	{"transfer", "writer"},
 	{"client", "schemaregistry"},

@@ -30,6 +30,7 @@ import (
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logdir"
 	"github.com/quire-log/quire/internal/wire"
+	"github.com/quire-log/quire/internal/wire/calls"
 )
 
 // Prefix starts the path of every route.
@@ -54,25 +55,25 @@ func (c Caller) principal() auth.Principal {
 
 // A Node holds the parts of a node that the routes use.
 type Node struct {
-	ID                  int32
-	ClusterID           string
-	IsBroker            bool
-	Image               func() *metadata.Image
-	Config              func(*metadata.Image) config.Layers
-	Server              func() *wire.Server
-	Authorizer          *acl.Authorizer
-	Listeners           func() []httpserver.Listener // whose logins the console demands
-	Passwords           *httpserver.Logins
-	SingleSignOn        *httpserver.SingleSignOn // nil without it
-	InterBrokerListener string
-	Admin               *admin.Server
-	Memory              *memory.Budget
-	Log                 *slog.Logger
-	Logs                *logdir.Manager
-	Replicas            admin.Replicas
-	Brokers             coordinator.Brokers
-	ConsoleURL          func() string          // returns "" without a console
-	Schemas             func() *serde.Registry // returns nil without one
+	ID           int32
+	ClusterID    string
+	IsBroker     bool
+	Image        func() *metadata.Image
+	Config       func(*metadata.Image) config.Layers
+	Server       func() *wire.Server
+	Authorizer   *acl.Authorizer
+	Listeners    func() []httpserver.Listener // whose logins the console demands
+	Passwords    *httpserver.Logins
+	SingleSignOn *httpserver.SingleSignOn // nil without it
+	Kafka        calls.Kafka
+	Admin        *admin.Server
+	Memory       *memory.Budget
+	Log          *slog.Logger
+	Logs         *logdir.Manager
+	Replicas     admin.Replicas
+	Brokers      coordinator.Brokers
+	ConsoleURL   func() string          // returns "" without a console
+	Schemas      func() *serde.Registry // returns nil without one
 	// BuiltInRegistry reaches the cluster's own schema registry under the ACLs of a session.
 	BuiltInRegistry func(acl.Session) http.RoundTripper
 	// RemoteLookups runs lookups by time side by side, within remote.log.reader.threads and the memory for their batches.
@@ -153,7 +154,7 @@ func endpoints() []endpoint {
 		{"DELETE", topic, anyBroker, deleteTopic},
 		{"GET", topic + "/configs", anyBroker, describeConfigs},
 		{"PATCH", topic + "/configs", anyBroker, alterConfigs},
-		{"POST", topic + "/configs/preview", anyBroker, withKafkaRelay(previewConfigs)},
+		{"POST", topic + "/configs/preview", anyBroker, withoutShares(previewConfigs)},
 		{"POST", topic + "/delete-records", anyBroker, deleteRecords},
 		{"GET", topic + "/erasures", anyBroker, erasureRoute(listErasures)},
 		{"POST", topic + "/erasures", anyBroker, erasureRoute(storeErasure)},
@@ -165,7 +166,7 @@ func endpoints() []endpoint {
 		{"GET", topic + "/offsets", anyBroker, listOffsets},
 		{"GET", topic + "/groups", anyBroker, listCommits},
 		{"GET", topic + "/records", anyBroker, searchRecords},
-		{"POST", topic + "/partitioner", anyBroker, withKafkaRelay(placeKey)},
+		{"POST", topic + "/partitioner", anyBroker, withoutShares(placeKey)},
 		{"POST", topic + "/encode", anyBroker, encodeRecord},
 		{"GET", topic + "/subjects", anyBroker, listSubjects},
 		{"GET", topic + "/own-subjects", anyBroker, listOwnSubjects},
@@ -189,8 +190,8 @@ func endpoints() []endpoint {
 		{"GET", group + "/events", groupCoordinator, listGroupEvents},
 		{"GET", group + "/reset", groupCoordinator, previewReset},
 		{"PUT", group + "/offsets", groupCoordinator, setOffsets},
-		{"GET", group + "/redrive", anyBroker, withKafkaRelay(planRedrive)},
-		{"POST", group + "/redrive", anyBroker, withKafkaRelay(runRedrive)},
+		{"GET", group + "/redrive", anyBroker, withoutShares(planRedrive)},
+		{"POST", group + "/redrive", anyBroker, withoutShares(runRedrive)},
 		{"GET", "/subjects", anyBroker, searchSubjects},
 		{"GET", "/subject", anyBroker, describeSubject},
 		{"GET", "/subject/diff", anyBroker, compareVersions},

@@ -19,6 +19,12 @@ import (
 // planPrefix comes before the path of a change to get its plan. A node of an earlier release would ignore a parameter, and make the change.
 const planPrefix = "/plan"
 
+// involvesPlan reports whether a request asks for a plan, or confirms one.
+func involvesPlan(r Request) bool {
+	u, err := url.Parse(r.URL)
+	return err != nil || strings.HasPrefix(u.Path, Prefix+planPrefix+"/") || u.Query().Has("plan")
+}
+
 // A proposal is the plan of a change, as a page shows it.
 type proposal struct {
 	*plan.Preview
@@ -61,13 +67,7 @@ func withPlans(all []endpoint) (routes []endpoint) {
 			}
 			return e.handle(c)
 		}
-		preview.path, preview.handle = planPrefix+e.path, withKafkaRelay(func(c *call) (any, error) { return propose(c) })
-		preview.owner = func(c *call) (int32, error) {
-			if c.request.Local {
-				return c.node.ID, nil
-			}
-			return e.owner(c)
-		}
+		preview.path, preview.handle = planPrefix+e.path, func(c *call) (any, error) { return propose(c) }
 		routes = append(routes, change, preview)
 	}
 	return routes

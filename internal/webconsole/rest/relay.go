@@ -1,7 +1,6 @@
 package rest
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -17,8 +16,9 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/security/acl"
-	"github.com/quire-log/quire/internal/security/routeacl"
+	"github.com/quire-log/quire/internal/security/auth"
 	"github.com/quire-log/quire/internal/wire"
+	"github.com/quire-log/quire/internal/wire/calls"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
 
@@ -30,23 +30,20 @@ const (
 	BodyBytesMax = 8 << 20
 )
 
-// RelayAPI serves private.ConsoleKey. A request names its own caller, so it is accepted only from other nodes.
-func (a *API) RelayAPI() wire.API {
-	return wire.API{Key: private.ConsoleKey, Handle: func(ctx context.Context, req *wire.Request) wire.Response {
-		return wire.Reply(private.AdminResponse(a.serveRelayed(ctx, req)))
+// Calls serves the requests that the consoles of other nodes relay.
+func (a *API) Calls() calls.Handler {
+	return calls.Handler{Serve: a.serveRelayed, BytesMax: 2 * BodyBytesMax, Refuse: func(status int, text string) []byte {
+		_, body := Encode(Errorf(status, "%s", text))
+		return body
 	}}
 }
 
-func (a *API) serveRelayed(ctx context.Context, req *wire.Request) (status int, body []byte) {
-	var r Request
-	req.Authorizer = a.node.Authorizer
-	fromNode := req.Conn.Listener() == a.node.InterBrokerListener &&
-		routeacl.Needs(private.ConsoleKey, routeacl.Any).Check(req.Session(), routeacl.Subject{}) == nil
+func (a *API) serveRelayed(ctx context.Context, _ *wire.Request, c calls.Call) (status int, body []byte) {
+	r := Request{
+		Caller: Caller{c.For.Principal.Name, c.For.Principal.Groups, c.For.Host},
+		Method: c.Method, URL: c.URL, Body: c.Body, Relayed: c.Relayed, Local: c.Local,
+	}
 	switch {
-	case !fromNode:
-		return Encode(Errorf(http.StatusForbidden, "a relayed console request needs the inter-broker listener, and CLUSTER_ACTION and ALTER on the cluster: add the nodes to super.users"))
-	case len(req.Body) > 2*BodyBytesMax || json.Unmarshal(bytes.TrimPrefix(req.Body, []byte(private.GroupsMark)), &r) != nil:
-		return Encode(badRequest("invalid relayed console request"))
 	case isSessionURL(r.URL):
 		return a.serveRelayedSession(ctx, r)
 	case r.Caller.User == "" && httpserver.NeedsLogin(a.node.Listeners()):
@@ -56,18 +53,13 @@ func (a *API) serveRelayed(ctx context.Context, req *wire.Request) (status int, 
 }
 
 func (a *API) relay(ctx context.Context, broker int32, r Request) (json.RawMessage, error) {
-	encoded, err := json.Marshal(r)
-	if err != nil {
-		return nil, err
+	if b := a.node.Image().Broker(broker); b != nil && !b.Has(private.CallsFeature) && involvesPlan(r) {
+		return nil, conflict("broker %d runs an earlier release, which checks no plan: use its console, or finish the upgrade", broker)
 	}
-	if r.Caller.Groups != "" {
-		if b := a.node.Image().Broker(broker); b != nil && !b.Has(private.GroupsFeature) {
-			return nil, unavailable("broker %d cannot apply the ACLs of your groups: upgrade it to Quire 0.8.0 or later", broker)
-		}
-		encoded = append([]byte(private.GroupsMark), encoded...)
-	}
-	req := &private.Message{APIKey: private.ConsoleKey, Body: encoded}
-	body, status, err := private.ReadAdminResponse(a.node.Brokers.Request(ctx, broker, req))
+	body, status, err := calls.Send(ctx, a.node.Brokers, a.node.Image(), broker, calls.Call{
+		Service: calls.Console, Method: r.Method, URL: r.URL, Body: r.Body, Relayed: r.Relayed, Local: r.Local,
+		For: &calls.Caller{Principal: auth.Principal{Name: r.Caller.User, Groups: r.Caller.Groups}, Host: r.Caller.Address},
+	})
 	if err != nil {
 		return nil, silentBroker(broker, err)
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/security/acl"
+	"github.com/quire-log/quire/internal/wire/calls"
 )
 
 // An offsetChange is a row of a preview, and of the request that applies it.
@@ -272,7 +273,7 @@ func (c *call) resetRunning(changes []manage.OffsetChange) (any, error) {
 // askCoordinator sends a request of a reset to this broker.
 func (c *call) askCoordinator(ctx context.Context, _ string, req kmsg.Request) (kmsg.Response, error) {
 	if asked, ok := req.(*kmsg.MetadataRequest); ok {
-		return c.describeLeaders(asked), nil
+		return calls.DescribeTopics(c.img, c.session, asked), nil
 	}
 	resp, err := c.client.Request(ctx, req)
 	c.nameTopics(resp)

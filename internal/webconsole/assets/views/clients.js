@@ -27,7 +27,7 @@ const some = (names, more = names.length - namesShown) => [
 const identity = (c) => JSON.stringify([c.user, c.clientId, c.host, c.software, c.softwareVersion]);
 
 /** @param {Api.Client} c */
-const who = (c) => html`<b>${c.clientId || '(no id)'}</b>${c.connections === 0 && [' ', badge('disconnected')]}
+const who = (c) => html`<b>${c.clientId || '(no id)'}</b>${c.connections === 0 && c.clientId !== 'quire-http' && [' ', badge('disconnected')]}
   ${c.oldPassword && badge(explained('old password', 'It needs the new password for its next connection'), 'warn')}
   <small>${c.user} at ${c.host || 'this process'}</small>
   <small>${`${c.software} ${c.softwareVersion}`.trim() || 'Unknown library'}</small>`;

@@ -1,58 +1,29 @@
 package rest
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 	"strconv"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/wire"
+	"github.com/quire-log/quire/internal/wire/calls"
 )
 
-// A kafkaMessage is an encoded request or response of Kafka's protocol, on its way between two nodes.
-type kafkaMessage struct {
-	Key, Version int16
-	Bytes        []byte
-}
-
-// relayedKeys are the APIs that a route may send to another broker.
-var relayedKeys = []kmsg.Key{
-	kmsg.Fetch, kmsg.Produce, kmsg.ListOffsets, kmsg.OffsetFetch, kmsg.OffsetCommit,
-	kmsg.JoinGroup, kmsg.SyncGroup, kmsg.Heartbeat, kmsg.LeaveGroup, kmsg.DescribeConfigs, kmsg.DescribeLogDirs,
-}
-
-// withKafkaRelay is for a route that uses clusterAdmin. The other brokers get the same route with Local set, and a kafkaMessage as
-// its body. So they serve that with the caller's ACLs and quotas.
-func withKafkaRelay(handle func(*call) (any, error)) func(*call) (any, error) {
+// withoutShares is for a route of which 0.8.0 asks other brokers for a part, in a form that this release does not serve.
+// Such a request must not run the whole route.
+func withoutShares(handle func(*call) (any, error)) func(*call) (any, error) {
 	return func(c *call) (any, error) {
-		if !c.request.Local {
-			return handle(c)
+		if c.request.Local {
+			return nil, conflict("broker %d runs a later release: use its console, or finish the upgrade", c.node.ID)
 		}
-		var m kafkaMessage
-		if err := c.decode(&m); err != nil {
-			return nil, err
-		}
-		if !slices.Contains(relayedKeys, kmsg.Key(m.Key)) {
-			return nil, badRequest("API %d is not relayed", m.Key)
-		}
-		req := kmsg.RequestForKey(m.Key)
-		req.SetVersion(m.Version)
-		if err := req.ReadFrom(m.Bytes); err != nil {
-			return nil, badRequest("invalid relayed request: %v", err)
-		}
-		resp, err := c.client.Request(c.ctx, req)
-		if err != nil {
-			return nil, err
-		}
-		return kafkaMessage{m.Key, resp.GetVersion(), resp.AppendTo(nil)}, nil
+		return handle(c)
 	}
 }
 
@@ -70,7 +41,7 @@ func (c *call) route(ctx context.Context, req kmsg.Request) (kmsg.Response, erro
 	var err error
 	switch r := req.(type) {
 	case *kmsg.MetadataRequest:
-		return c.describeLeaders(r), nil
+		return calls.DescribeTopics(c.img, c.session, r), nil
 	case *kmsg.DescribeClusterRequest:
 		return c.describeBrokers(), nil
 	case *kmsg.ListOffsetsRequest:
@@ -124,29 +95,15 @@ func (c *call) askBroker(ctx context.Context, broker int32, req kmsg.Request) (k
 	if broker == c.node.ID {
 		return c.client.Request(ctx, req)
 	}
-	req.SetVersion(req.MaxVersion())
-	encoded, err := wire.Encode(req)
-	if err != nil {
-		return nil, err
+	resp, err := c.node.Kafka.Request(ctx, c.session, broker, req)
+	switch {
+	case errors.Is(err, calls.ErrOlderRelease):
+		return nil, conflict("%v, or use the command line", err)
+	case err != nil:
+		return nil, silentBroker(broker, cmp.Or(errors.Unwrap(err), err))
 	}
-	r := c.request
-	r.Local = true
-	if r.Body, err = json.Marshal(kafkaMessage{req.Key(), req.GetVersion(), encoded}); err != nil {
-		return nil, err
-	}
-	body, err := c.relay(ctx, broker, r)
-	if refusal, ok := errors.AsType[*statusError](err); ok && refusal.status == http.StatusNotFound { // it lacks the route
-		return nil, conflict("broker %d runs an earlier release: upgrade it, or use the command line", broker)
-	} else if err != nil {
-		return nil, err
-	}
-	var m kafkaMessage
-	if err := json.Unmarshal(body, &m); err != nil {
-		return nil, err
-	}
-	resp := req.ResponseKind()
-	resp.SetVersion(m.Version)
-	return resp, resp.ReadFrom(m.Bytes)
+	wire.AwaitThrottle(ctx, resp)
+	return resp, nil
 }
 
 // describeBrokers answers DescribeCluster by the newest image, because its handler needs a connection.
@@ -155,28 +112,6 @@ func (c *call) describeBrokers() *kmsg.DescribeClusterResponse {
 	resp.ClusterAuthorizedOperations = c.session.Operations(acl.Cluster, acl.ClusterName)
 	for b := range c.node.Image().Brokers() {
 		resp.Brokers = append(resp.Brokers, kmsg.DescribeClusterResponseBroker{NodeID: b.ID, IsFenced: b.Fenced})
-	}
-	return resp
-}
-
-// describeLeaders answers Metadata by the call's image, because its handler needs a connection. keeps I3
-func (c *call) describeLeaders(req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
-	resp := kmsg.NewPtrMetadataResponse()
-	for _, asked := range req.Topics {
-		described := kmsg.MetadataResponseTopic{Topic: asked.Topic}
-		switch t := c.img.Topic(*asked.Topic); {
-		case !c.session.Allowed(acl.Describe, acl.Topic, *asked.Topic):
-			described.ErrorCode = kerr.TopicAuthorizationFailed.Code
-		case t == nil:
-			described.ErrorCode = kerr.UnknownTopicOrPartition.Code
-		default:
-			described.TopicID, described.AuthorizedOperations = t.ID, c.session.Operations(acl.Topic, t.Name)
-			for n, p := range t.Partitions {
-				partition := kmsg.MetadataResponseTopicPartition{Partition: int32(n), Leader: p.Leader, Replicas: p.Replicas}
-				described.Partitions = append(described.Partitions, partition)
-			}
-		}
-		resp.Topics = append(resp.Topics, described)
 	}
 	return resp
 }
