@@ -116,6 +116,8 @@ export interface Quire extends AsyncDisposable {
   readonly schemaRegistryUrl: string;
   /** The same URLs as a list. */
   readonly schemaRegistryUrls: string[];
+  /** The URL at which each node writes and reads records over HTTP. */
+  readonly httpUrls: string[];
   readonly pid: number;
   /** The last lines of the broker's log. */
   readonly log: string;

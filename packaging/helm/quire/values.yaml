@@ -105,6 +105,11 @@ schemaRegistry:
   # With tls.secret, it needs users.secret, and the certificate needs the name of that Service.
   enabled: false
 
+http:
+  # Writes and reads records over HTTP at NAME-http:8082, with the TLS, logins and ACLs of the Kafka listeners.
+  # With tls.secret, it needs users.secret, and the certificate needs the name of that Service.
+  enabled: false
+
 serviceMonitor:
   enabled: false # with tls.secret, it logs in with the Secret NAME-metrics
   interval: 30s

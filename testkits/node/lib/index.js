@@ -56,6 +56,7 @@ class Quire {
     this.console = addresses.console;
     this.schemaRegistryUrl = addresses.schemaRegistry ?? '';
     this.schemaRegistryUrls = this.schemaRegistryUrl.split(',').filter(Boolean);
+    this.httpUrls = (addresses.http ?? '').split(',').filter(Boolean);
     this.pid = addresses.pid;
     this.caCertificate = addresses.caCertificate;
     this.containerBootstrapServers = addresses.containerBootstrapServers;

@@ -25,6 +25,7 @@ const EXPLAINED_EXITS = ['exit code 1', 'exit code 2']; // quire dev has printed
  * @property {string} bootstrapServers
  * @property {string} console
  * @property {string} [schemaRegistry]
+ * @property {string} [http]
  * @property {string} control
  * @property {string} token
  * @property {number} pid

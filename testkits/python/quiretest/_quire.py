@@ -105,6 +105,7 @@ class Quire:
         self.bootstrap_servers: str = process.addresses["bootstrapServers"]
         self.console: str = process.addresses["console"]
         self.schema_registry_url: str = process.addresses.get("schemaRegistry", "")  # of all nodes, joined by commas
+        self.http_urls: list[str] = [url for url in process.addresses.get("http", "").split(",") if url]  # one for each node
         self.pid: int = process.addresses["pid"]
         self.ca_certificate: str | None = process.addresses.get("caCertificate")  # as PEM, with tls=True
         self.container_bootstrap_servers: str | None = process.addresses.get("containerBootstrapServers")

@@ -83,6 +83,13 @@ quire/layout: {{ printf "separate=%t,tls=%t,domain=%s" .Values.controllers.separ
 {{- $_ := set $s "schema.registry.listener" ":8081" }}
 {{- $_ := set $s "schema.registry.ssl.enable" (not (empty .Values.tls.secret)) }}
 {{- end }}
+{{- if (.Values.http).enabled }}
+{{- $_ := set $s "http.listener" ":8082" }}
+{{- $_ := set $s "http.ssl.enable" (not (empty .Values.tls.secret)) }}
+{{- $service := print (include "quire.name" .) "-http" }}
+{{- $inNamespace := print $service "." .Release.Namespace }}
+{{- $_ := set $s "http.allowed.hosts" (join "," (list $service $inNamespace (print $inNamespace ".svc") (print $service "." (include "quire.domain" .)))) }}
+{{- end }}
 {{- range $key, $value := .Values.config }}
 {{- $_ := set $s $key $value }}
 {{- end }}
@@ -147,6 +154,9 @@ quire/layout: {{ printf "separate=%t,tls=%t,domain=%s" .Values.controllers.separ
 {{- $chosen := or ($v.console.oidc).allowedGroups (get $v.config "console.oidc.allowed.groups") }}
 {{- if and ($v.console.oidc).issuerUrl (not (or $chosen $v.users.secret (get $v.config "authorizer.class.name"))) }}
 {{- fail "console.oidc would let every account do everything: set users.secret for ACLs, or console.oidc.allowedGroups, in which * is everybody" }}
+{{- end }}
+{{- if and ($v.http).enabled $v.tls.secret (not $v.users.secret) }}
+{{- fail "http.enabled with tls.secret needs users.secret: the listener asks for a login when another does, as that between the nodes then does" }}
 {{- end }}
 {{- if and ($v.schemaRegistry).enabled $v.tls.secret (not $v.users.secret) }}
 {{- fail "schemaRegistry.enabled with tls.secret needs users.secret: the registry asks for a login when a listener does, as that between the nodes then does" }}

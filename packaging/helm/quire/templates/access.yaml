@@ -36,6 +36,19 @@ spec:
   ports:
     - {name: console, port: 8085}
 {{- end }}
+{{- if (.Values.http).enabled }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  {{- include "quire.metadata" (list . (print $name "-http")) | nindent 2 }}
+spec:
+  selector:
+    {{- include "quire.selector" . | nindent 4 }}
+    app.kubernetes.io/component: broker
+  ports:
+    - {name: http, port: 8082}
+{{- end }}
 {{- if (.Values.schemaRegistry).enabled }}
 ---
 apiVersion: v1

@@ -99,6 +99,9 @@ spec:
             {{- if $broker }}
             - {name: kafka, containerPort: 9092}
             - {name: internal, containerPort: 9094}
+            {{- if ($.Values.http).enabled }}
+            - {name: http, containerPort: 8082}
+            {{- end }}
             {{- if ($.Values.schemaRegistry).enabled }}
             - {name: schema-registry, containerPort: 8081}
             {{- end }}

@@ -34,6 +34,11 @@ public final class Quire implements AutoCloseable {
         return process.addresses().string("console");
     }
 
+    /** Returns the URLs at which the nodes write and read records over HTTP, joined by commas. */
+    public String httpUrls() {
+        return process.addresses().string("http");
+    }
+
     /** Returns the value of schema.registry.url: the URLs of all nodes, joined by commas. A node keeps its URL across restarts. */
     public String schemaRegistryUrl() {
         return process.addresses().string("schemaRegistry");
