@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -47,6 +48,8 @@ func (s *Streak) goesOn(now time.Time) bool {
 
 type streakKey struct {
 	Client
+	// anyClient counts all failed logins of a user together, since each process may have another client id or host.
+	anyClient bool
 	// The rest is what was denied. It is zero for logins.
 	operation acl.Operation
 	resource  acl.ResourceType
@@ -101,12 +104,23 @@ func (l *Log) Streaks(now time.Time) (lasting []Streak) {
 		return nil
 	}
 	l.streaks.mu.Lock()
-	for _, s := range l.streaks.byKey {
-		if s.goesOn(now) {
+	ofUsers := map[string]Streak{}
+	for key, s := range l.streaks.byKey {
+		switch {
+		case !s.goesOn(now):
+		case key.anyClient:
+			ofUsers[s.User] = *s
+		default:
 			lasting = append(lasting, *s)
 		}
 	}
 	l.streaks.mu.Unlock()
+	for _, s := range lasting {
+		if s.Denial == nil { // it names the clients better
+			delete(ofUsers, s.User)
+		}
+	}
+	lasting = slices.AppendSeq(lasting, maps.Values(ofUsers))
 	return slices.DeleteFunc(lasting, func(s Streak) bool {
 		return s.Denial != nil && s.Denial.Has(s.Denial.Operation, s.Denial.Resource, s.Denial.Name)
 	})
@@ -117,7 +131,11 @@ func (l *Log) noteFailedLogin(a Attempt, cause error) {
 	if l.IsUser != nil && l.IsUser(a.User) { // keeps I5
 		who.User = clip(a.User)
 	}
-	l.streaks.add(streakKey{Client: who}, time.Now(), func(s *Streak) { s.Listener, s.Reason = a.Listener, clip(cause.Error()) })
+	describe := func(s *Streak) { s.Client, s.Listener, s.Reason = who, a.Listener, clip(cause.Error()) }
+	l.streaks.add(streakKey{Client: who}, time.Now(), describe)
+	if who.User != "" {
+		l.streaks.add(streakKey{Client: Client{User: who.User}, anyClient: true}, time.Now(), describe)
+	}
 }
 
 // noteDenial leaves out what Quire's own commands look up, since they go on without it.
@@ -127,5 +145,5 @@ func (l *Log) noteDenial(d acl.Denial) {
 	}
 	d.ClientID, d.Name = clip(d.ClientID), clip(d.Name)
 	who := Client{User: clip(d.Principal.Name), ID: d.ClientID, Host: d.Host}
-	l.streaks.add(streakKey{who, d.Operation, d.Resource, d.Name}, time.Now(), func(s *Streak) { s.Denial = &d })
+	l.streaks.add(streakKey{Client: who, operation: d.Operation, resource: d.Resource, name: d.Name}, time.Now(), func(s *Streak) { s.Denial = &d })
 }

@@ -78,3 +78,16 @@ func TestDifferentDenialsAndTheLookupsOfCommandsAreNoStreak(t *testing.T) {
 		}
 	})
 }
+
+func TestAUsersLoginsAreAStreakWhateverTheirClientIDs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := must.Get(Open("", slog.New(slog.DiscardHandler)))
+		l.IsUser = func(string) bool { return true }
+		for i := range 10 {
+			failLogins(l, Attempt{User: "shop", ClientID: fmt.Sprint("job-", i)}, 1, 5*time.Second)
+		}
+		if got := l.Streaks(time.Now()); len(got) != 1 || got[0].Count != 10 || got[0].ID != "job-9" {
+			t.Errorf("%+v", got)
+		}
+	})
+}
