@@ -51,7 +51,8 @@ func BenchmarkHTTP(b *testing.B) {
 
 // post writes its requests by hand, because the client of net/http would take more CPU time than the servers.
 func (c *cluster) post(address, topic string) figure {
-	request := fmt.Appendf(nil, "POST /topics/%s HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1024\r\n\r\n%s", topic, strings.Repeat("x", 1024))
+	value := strings.Repeat("x", 1024)
+	request := fmt.Appendf(nil, "POST /topics/%s HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1024\r\n\r\n%s", topic, value)
 	var count atomic.Int64
 	var clients errgroup.Group
 	began := time.Now()

@@ -132,8 +132,10 @@ var routes = map[string][2]string{
 	"GET /explain/acl": {"`principal`, `operation`, `resource`, `host`", "JSON: `allowed`, and the deciding rule in `reason`. " +
 		"`onlyOutsideGroups` is true if the principal may read the topic, but no group."},
 	"GET /explain/config": {"`topic`, `key`", "JSON: a topic config with its source; 404 for an unknown topic or key."},
-	"GET /explain/leader": {"`topic`, optional `partition`", "JSON: the leader, each replica's state and progress, recent changes with their causes, and the `openElection` if there is no leader; 404 for an unknown topic or partition."},
-	"GET /controllers":    {"", "JSON: each registered controller's `id` and `listeners`; `outdated` if the node now runs as a broker only."},
+	"GET /explain/leader": {"`topic`, optional `partition`", "JSON: the leader, each replica's state and progress, " +
+		"recent changes with their causes, and the `openElection` if there is no leader; 404 for an unknown topic or partition."},
+	"GET /controllers": {"", "JSON: each registered controller's `id` and `listeners`; " +
+		"`outdated` if the node now runs as a broker only."},
 	"GET /cluster": {
 		"optional `status=true`, `rebalance=true`, `decommission`, `replication=TOPIC:FACTOR`, `maintenance`, `throttle`",
 		"JSON: brokers, quorum and operations. `status=true` adds `health`, `findings`, `elections` and `powerCut`, " +

@@ -68,7 +68,8 @@ func TestFindingsWithoutALeaderAreMerged(t *testing.T) {
 		quorumProblem(2, &quorum.NoLeaderError{Silent: []int32{3}}),
 		quorumProblem(5, &quorum.NoLeaderError{}),
 	})
-	if len(got) != 2 || !strings.HasSuffix(got[0].Text, "no answer from voter 3") || got[0].NoLeader != 0 || !reflect.DeepEqual(got[1], other) {
+	if len(got) != 2 || !strings.HasSuffix(got[0].Text, "no answer from voter 3") || got[0].NoLeader != 0 ||
+		!reflect.DeepEqual(got[1], other) {
 		t.Errorf("%+v", got)
 	}
 }

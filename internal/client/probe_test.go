@@ -15,7 +15,9 @@ import (
 func TestOnlyAnUnreachableAddressIsBlamedOnTheAdvertisedListeners(t *testing.T) {
 	for _, listens := range []bool{true, false} {
 		silent := must.Get(net.Listen("tcp", "127.0.0.1:0"))
-		if t.Cleanup(func() { silent.Close() }); !listens {
+		if listens {
+			defer silent.Close()
+		} else {
 			must.Succeed(t, silent.Close())
 		}
 		b := clitest.StartFakeBroker(t, func(_ *clitest.FakeBroker, _ kmsg.Request, resp kmsg.Response) bool {

@@ -35,7 +35,8 @@ var brokerReplication = []Option{
 	{Key: "replica.fetch.backoff.ms", Type: Int, Default: "1000", Check: atLeast(0),
 		Doc: "Backoff of a follower after a partition's fetch failed."},
 	{Key: "replica.fetch.max.bytes", Type: Int, Default: "1048576", Check: atLeast(0),
-		Doc: "Bytes that a follower fetches per partition. A larger first batch is still returned, and a backlog is fetched in larger steps."},
+		Doc: "Bytes that a follower fetches per partition. A larger first batch is still returned, " +
+			"and a backlog is fetched in larger steps."},
 	{Key: "replica.fetch.min.bytes", Type: Int, Default: "1",
 		Doc: "Bytes that a follower's fetch waits for."},
 	{Key: "replica.fetch.response.max.bytes", Type: Int, Default: "10485760", Check: atLeast(0),

@@ -87,7 +87,8 @@ func TestAUserWhoMayNotReadWritesKeysAsJavaDoes(t *testing.T) {
 	_, w := start(t, 1, append(secured(), sees, quiretest.WithTopic("t", 7, "cleanup.policy=compact"))...)
 	for _, key := range []string{"a", "b", "c"} {
 		w.as("root").want("POST /topics/t?key="+key+" v", 200)
-		w.as("writer").want("POST /topics/t?key="+key+" v", 200, fmt.Sprintf(`"partition":%d,`, partitioner.Murmur2.Partition([]byte(key), 7)))
+		place := fmt.Sprintf(`"partition":%d,`, partitioner.Murmur2.Partition([]byte(key), 7))
+		w.as("writer").want("POST /topics/t?key="+key+" v", 200, place)
 	}
 }
 

@@ -24,7 +24,7 @@ var errTooManyRecords = failf(http.StatusRequestEntityTooLarge, "a request may h
 
 // mediaType returns the type of the request's body in lower case, or "".
 func mediaType(r *http.Request) string {
-	media, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")) // a webhook may have any, or none
+	media, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")) //nolint:errcheck // a webhook may have any, or none
 	return media
 }
 

@@ -80,7 +80,7 @@ func (s *Server) whileInService(ctx context.Context, broker int32) (_ context.Co
 	wasUnfit := s.o.Image.Load().IsUnfit(broker)
 	watcher := time.AfterFunc(slowAfter, func() {
 		defer cancel()
-		_, _ = s.o.Image.Await(ctx, func(img *metadata.Image) bool { // it fails only when ctx has ended
+		s.o.Image.Await(ctx, func(img *metadata.Image) bool { //nolint:errcheck // it fails only when ctx has ended
 			b := img.Broker(broker)
 			return b == nil || b.Fenced || (img.IsUnfit(broker) && !wasUnfit)
 		})

@@ -152,7 +152,7 @@ func (f *v2Field) schemaID() *int {
 
 func (f *v2Field) bytesOf(data jsontext.Value) ([]byte, error) {
 	if f.format.needsSchema() && f.encoder == nil && !isNull(data) {
-		missing := failf(http.StatusUnprocessableEntity, "it has a %s, but the request has neither %[1]s_schema nor %[1]s_schema_id", f.name)
+		missing := failf(http.StatusUnprocessableEntity, "it has a %s, but the request has no %[1]s_schema or %[1]s_schema_id", f.name)
 		missing.code = f.noSchema
 		return nil, missing
 	}

@@ -89,7 +89,7 @@ func follow(w web, partitions int) (all []serde.JSONRecord) {
 			}
 		}
 		lastID = stream.lastID
-		stream.body.Close()
+		stream.body.Close() //nolint:errcheck // its node may be dead
 	}
 	return all
 }
@@ -132,7 +132,8 @@ func TestEachNodeIsKilledInTurn(t *testing.T) {
 	streamed, next := map[string]string{}, map[int32]int64{}
 	for _, r := range <-events {
 		if r.Offset != next[r.Partition] || (streamed[*r.Value] != "" && *r.Value != "last") {
-			t.Fatalf("the stream has %s at offset %d of partition %d, after offset %d", *r.Value, r.Offset, r.Partition, next[r.Partition]-1)
+			t.Fatalf("the stream has %s at offset %d of partition %d, after offset %d",
+				*r.Value, r.Offset, r.Partition, next[r.Partition]-1)
 		}
 		next[r.Partition]++
 		streamed[*r.Value] = fmt.Sprintf(`{"partition":%d,"offset":%d}`, r.Partition, r.Offset)
@@ -140,7 +141,8 @@ func TestEachNodeIsKilledInTurn(t *testing.T) {
 	for _, r := range c.Records("t", len(streamed)) {
 		value, place := string(r.Value), fmt.Sprintf(`{"partition":%d,"offset":%d}`, r.Partition, r.Offset)
 		if value != "last" && (streamed[value] != place || l.notStored[value]) {
-			t.Errorf("%s is at %s; the stream has it at %q; it was called not stored: %v", value, place, streamed[value], l.notStored[value])
+			t.Errorf("%s is at %s; the stream has it at %q; it was called not stored: %v",
+				value, place, streamed[value], l.notStored[value])
 		}
 	}
 	for value, place := range l.stored {

@@ -126,7 +126,7 @@ func (c *call) respond(f *failure, values ...any) {
 		header.Set("Content-Type", "application/json")
 	}
 	header.Set("Content-Length", strconv.Itoa(len(body)))
-	// The records are stored, so the answer is sent even if memory is short.
+	//nolint:errcheck // The records are stored, so the answer is sent even if memory is short.
 	_, w, done, _ := httpserver.HoldResponse(c.w, c.r, c.o.Memory, c.o.Log, func() (struct{}, int) { return struct{}{}, len(body) })
 	defer done()
 	w.WriteHeader(status)

@@ -115,7 +115,7 @@ func (w web) events(path, lastID string) (*eventSource, error) {
 		return nil, err
 	}
 	if resp.StatusCode != http.StatusOK {
-		resp.Body.Close()
+		defer resp.Body.Close()
 		return nil, statusError(resp.StatusCode)
 	}
 	return &eventSource{resp.Body, bufio.NewScanner(resp.Body), lastID}, nil

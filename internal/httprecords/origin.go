@@ -23,7 +23,7 @@ func (s *Server) admitOrigin(response http.Header, r *http.Request) error {
 		response.Set("Access-Control-Allow-Origin", origin)
 		response.Set("Access-Control-Allow-Credentials", "true")
 	default:
-		return failf(http.StatusForbidden, "web pages of the origin %.200q may not use this listener: add it to http.allowed.origins", origin)
+		return failf(http.StatusForbidden, "web pages of %.200q may not use this listener: add it to http.allowed.origins", origin)
 	}
 	response.Set("Access-Control-Expose-Headers", cursorHeader+", "+moreHeader+", Retry-After")
 	return nil

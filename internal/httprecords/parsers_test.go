@@ -61,7 +61,8 @@ func FuzzRequest(f *testing.F) {
 	f.Add("from=1h&key=a&where=n>1&until=2026-01-01", `{"records":[{"key":"aw==","value":null,"partition":"1"}]}`)
 	f.Add("", `{"partition_id":1,"key":{"type":"STRING","data":"k"},"headers":[{"name":"a","value":"dg"}]} {}`)
 	f.Fuzz(func(t *testing.T, rawQuery, body string) {
-		c := &call{Server: &Server{}, r: httptest.NewRequest("POST", "/", nil), topic: &metadata.Topic{Partitions: make([]*metadata.Partition, 2)}}
+		topic := &metadata.Topic{Partitions: make([]*metadata.Partition, 2)}
+		c := &call{Server: &Server{}, r: httptest.NewRequest("POST", "/", nil), topic: topic}
 		c.r.URL.RawQuery = rawQuery
 		q := parseQuery(rawQuery)
 		parseSelection(q)

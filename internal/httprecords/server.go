@@ -188,7 +188,8 @@ func (c *call) authorize(route string) error {
 	if !c.session.Ready() {
 		return failf(http.StatusServiceUnavailable, "the ACLs are not loaded yet")
 	}
-	if denial := routeacl.Needs(routeacl.HTTPRecords, route).Check(c.session, routeacl.Subject{Topic: c.r.PathValue("topic")}); denial != nil {
+	subject := routeacl.Subject{Topic: c.r.PathValue("topic")}
+	if denial := routeacl.Needs(routeacl.HTTPRecords, route).Check(c.session, subject); denial != nil {
 		return failf(http.StatusForbidden, "%v", denial)
 	}
 	return nil

@@ -80,6 +80,6 @@ func (c *call) sendEvents(w http.ResponseWriter, text []byte) bool {
 
 // failureEvent is not named error, which EventSource uses for a lost connection.
 func failureEvent(f *failure) []byte {
-	body, _ := json.Marshal(f.body()) // strings always encode
+	body, _ := json.Marshal(f.body()) //nolint:errcheck // strings always encode
 	return fmt.Appendf(nil, "event: failure\ndata: %s\n\n", body)
 }

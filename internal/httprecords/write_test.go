@@ -129,7 +129,8 @@ func TestVersion2OfConfluentsAPI(t *testing.T) {
 	w.typed(v2Avro).want(`POST /topics/t {"value_schema_id":1,"records":[{"value":{"n":2}}]}`, 422, "t-value")
 	w.want(`POST /topics/a?encode=true {"n":"x"}`, 422, "does not fit schema 1")
 	w.want(`POST /topics/a?encode=true {"n":3}`, 200)
-	if _, body := w.want("GET /topics/a?where=n>1", 200, `"decodedValue":{"n":2}`, `"decodedValue":{"n":3}`); strings.Count(body, "\n") != 2 {
+	_, body := w.want("GET /topics/a?where=n>1", 200, `"decodedValue":{"n":2}`, `"decodedValue":{"n":3}`)
+	if strings.Count(body, "\n") != 2 {
 		t.Error(body)
 	}
 }

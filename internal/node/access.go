@@ -68,7 +68,8 @@ func (a *access) warnOfIgnoredACLs(img *metadata.Image) {
 }
 
 func (a *access) auditLogin(c *wire.Conn, mechanism, user string, err error) {
-	a.audit.Login(audit.Attempt{Listener: c.Listener(), Host: c.RemoteIP(), Mechanism: mechanism, User: user, ClientID: c.LoginClientID()}, err)
+	attempt := audit.Attempt{Listener: c.Listener(), Host: c.RemoteIP(), Mechanism: mechanism, User: user, ClientID: c.LoginClientID()}
+	a.audit.Login(attempt, err)
 }
 
 // kafkaFetcher matches the client id with which a Kafka broker replicates.

@@ -132,7 +132,7 @@ func (h *services) advertisedConsoleURL() string {
 
 // hostsOf returns the names of an HTTP listener.
 func (w *ports) hostsOf(address string, allowed []string) []string {
-	bound, _, _ := net.SplitHostPort(address) // validated by its row
+	bound, _, _ := net.SplitHostPort(address) //nolint:errcheck // validated by its row
 	hosts := append([]string{bound}, allowed...)
 	for _, l := range w.listeners {
 		hosts = append(hosts, l.endpoint().Host)

@@ -48,7 +48,7 @@ func (w *ports) registryExposure() httpserver.Exposure {
 
 // exposureBesideKafka is for an HTTP listener that offers no more than the Kafka listeners do.
 func (w *ports) exposureBesideKafka(prefix, address, listenerName string, allowInsecure bool) httpserver.Exposure {
-	host, _, _ := net.SplitHostPort(address) // validated by its row
+	host, _, _ := net.SplitHostPort(address) //nolint:errcheck // validated by its row
 	servesOtherMachines := func(l *listener) bool { return !l.controller && !config.IsLoopback(l.host) }
 	return httpserver.Exposure{
 		Prefix:             prefix,

@@ -82,7 +82,8 @@ func (r *Registry) readFrom(ctx context.Context, l leader, from position) (c chu
 	if err != nil {
 		return c, err
 	}
-	response, err := r.ask(ctx, l, calls.Call{Service: calls.RegistryLog, Method: http.MethodGet, URL: "/", Body: body, For: &calls.Caller{}})
+	read := calls.Call{Service: calls.RegistryLog, Method: http.MethodGet, URL: "/", Body: body, For: &calls.Caller{}}
+	response, err := r.ask(ctx, l, read)
 	if err != nil {
 		return c, err
 	}

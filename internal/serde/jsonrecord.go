@@ -41,7 +41,9 @@ func textOrBinary(b []byte) (*string, []byte) {
 
 // ToJSON leaves out the decoded key and value.
 func ToJSON(r *kgo.Record) JSONRecord {
-	j := JSONRecord{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Timestamp: new(r.Timestamp.UnixMilli()), Headers: []JSONHeader{}}
+	j := JSONRecord{
+		Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Timestamp: new(r.Timestamp.UnixMilli()), Headers: []JSONHeader{},
+	}
 	j.Key, j.KeyBase64 = textOrBinary(r.Key)
 	j.Value, j.ValueBase64 = textOrBinary(r.Value)
 	for _, h := range r.Headers {

@@ -238,18 +238,19 @@ func entityFlags(c quota.Client) (flags string) {
 // those of one topic can be about different users.
 func SortApplications(all []Finding) []Finding {
 	slices.SortStableFunc(all, func(a, b Finding) int {
-		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Group, b.Group), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Text, b.Text))
+		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Group, b.Group), cmp.Compare(a.Topic, b.Topic),
+			cmp.Compare(a.Text, b.Text))
 	})
 	return bounded(all)
 }
-
 
 // grantTo gives a producer or a consumer all that it needs, since Describe is only the first thing that it is denied.
 func (a Access) grantTo(user string) string {
 	op, name := acl.Operation(a.Operation), textfile.ShellQuote(a.Name)
 	run := "run quire acl add " + textfile.ShellQuote(user)
 	flag, known := map[acl.ResourceType]string{
-		acl.Topic: " --topic " + name, acl.Group: " --group " + name, acl.TransactionalID: " --transactional-id " + name, acl.Cluster: " --cluster",
+		acl.Topic: " --topic " + name, acl.Group: " --group " + name, acl.TransactionalID: " --transactional-id " + name,
+		acl.Cluster: " --cluster",
 	}[a.Type()]
 	switch {
 	case !known:

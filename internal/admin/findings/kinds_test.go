@@ -18,7 +18,8 @@ func TestAlertsConsoleAndManualHaveExactlyTheDeclaredKinds(t *testing.T) {
 		{"docs/alerts.yml", `(?s).*`, `quire_finding\{kind="(\w+)"`, Kinds},
 		{"docs/how-to/monitor.md", `\| Kind \|.*(\n\|.*)+`, row, Kinds},
 		{"docs/how-to/monitor.md", `\| Trouble \|.*(\n\|.*)+`, row, ApplicationKinds},
-		{"internal/webconsole/assets/views/overview.js", `const kinds = \{(\n  .*)+`, `\n  (\w+): \[`, slices.Concat(Kinds, ApplicationKinds)},
+		{"internal/webconsole/assets/views/overview.js", `const kinds = \{(\n  .*)+`, `\n  (\w+): \[`,
+			slices.Concat(Kinds, ApplicationKinds)},
 	} {
 		section := regexp.MustCompile(c.section).Find(must.Get(os.ReadFile("../../../" + c.file)))
 		found := map[Kind]bool{}

@@ -136,7 +136,8 @@ func (l *Log) Denied(d acl.Denial) {
 		return
 	}
 	l.write(&l.denials, "denied", d.Host, "principal", clip(d.Principal.String()), "clientId", clip(d.ClientID),
-		"operation", d.Operation.String(), "resourceType", d.Resource.String(), "resource", clip(d.Name), "reason", clip(d.Decision.Reason()))
+		"operation", d.Operation.String(), "resourceType", d.Resource.String(), "resource", clip(d.Name),
+		"reason", clip(d.Decision.Reason()))
 	l.noteDenial(d)
 }
 

@@ -98,7 +98,8 @@ func TestLoginsThatKeepFailingNameOnlyExistingUsers(t *testing.T) {
 		c.expectTroubles()
 		fail(9, "shop")
 		c.expectTroubles(findings.LoginsFailing)
-		c.contains(c.troublesFor("n", ""), `user "shop" keep failing on listener PLAINTEXT: 18 times`, `client "app"`, "wrong user or password")
+		c.contains(c.troublesFor("n", ""), `user "shop" keep failing on listener PLAINTEXT: 18 times`, `client "app"`,
+			"wrong user or password")
 		c.shows(1, "/metrics", `quire_application_finding{group="",kind="logins_failing",topic="",user="shop"} 1`)
 
 		time.Sleep(time.Minute)

@@ -58,7 +58,8 @@ func (c Call) Message() (*private.Message, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &private.Message{APIKey: private.AdminKey, Body: fmt.Appendf(nil, "%s%s\n%s\n", c.Service, c.URL, head), Rest: [][]byte{c.Body}}, nil
+	head = fmt.Appendf(nil, "%s%s\n%s\n", c.Service, c.URL, head)
+	return &private.Message{APIKey: private.AdminKey, Body: head, Rest: [][]byte{c.Body}}, nil
 }
 
 // decode shares the memory of a request's body.

@@ -19,7 +19,8 @@ func TestBothFormsKeepTheCaller(t *testing.T) {
 		{Service: Registry, Method: "DELETE", URL: "/config", Body: []byte("x"), For: &Caller{}},
 	} {
 		former := must.Get(c.formerMessage())
-		for _, got := range []Call{must.Get(decode(must.Get(c.Message()).AppendTo(nil))), must.Get(formerDecoders[former.APIKey](former.Body))} {
+		current := must.Get(decode(must.Get(c.Message()).AppendTo(nil)))
+		for _, got := range []Call{current, must.Get(formerDecoders[former.APIKey](former.Body))} {
 			if !reflect.DeepEqual(got, c) {
 				t.Errorf("%+v comes back as %+v", c, got)
 			}
@@ -39,7 +40,8 @@ func FuzzDecode(f *testing.F) {
 			return
 		}
 		again, err := decode(must.Get(c.Message()).AppendTo(nil))
-		if err != nil || again.Service != c.Service || again.URL != c.URL || string(again.Body) != string(c.Body) || (again.For == nil) != (c.For == nil) {
+		if err != nil || again.Service != c.Service || again.URL != c.URL || string(again.Body) != string(c.Body) ||
+			(again.For == nil) != (c.For == nil) {
 			t.Errorf("%+v comes back as %+v, %v", c, again, err)
 		}
 	})
