@@ -11,13 +11,13 @@ import { reserveAddress } from './ports.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'quire-http-'));
 const site = createServer((_, response) => response.end('<!doctype html><title>Shop</title>')).listen(0, '127.0.0.1');
+await once(site, 'listening');
 after(() => {
   site.close();
   rmSync(directory, { recursive: true });
 });
 
 test('an allowed page writes, and follows a topic across a restart', { timeout: 120_000 }, async () => {
-  await once(site, 'listening');
   const origin = `http://127.0.0.1:${site.address().port}`;
   const address = await reserveAddress();
   const settings = {
