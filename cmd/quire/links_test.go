@@ -17,7 +17,7 @@ var (
 	heading      = regexp.MustCompile(`(?m)^#+ (.+)$`)
 	notInAnchor  = regexp.MustCompile(`[^a-z0-9 _-]`)
 	// docsPath matches a file of the manual, or a decision record by its number, but not a part of a URL.
-	docsPath = regexp.MustCompile(`(?:^|[^\w/]|\./)(docs/(?:[\w/-]+\.\w+(?:#[\w-]+)?|decisions/\d+))`)
+	docsPath = regexp.MustCompile(`(?:^|[^\w/]|\./)(docs/(?:[\w/-]+(?:\.\w+)+(?:#[\w-]+)?|decisions/\d+))`)
 )
 
 // sourceFiles returns the text of the repository's files with one of these extensions, by path.
