@@ -103,9 +103,21 @@ type fetchedPart struct {
 	response *kmsg.FetchResponseTopicPartition
 }
 
-func (part fetchedPart) onlyFillsCache() bool {
-	log := part.item.p.Log()
-	return log != nil && log.OnlyFillsCache(len(part.response.RecordBatches))
+// storeEarly copies the first parts to the page cache, while another step may use the disk. It returns what starts the flush of each.
+func (f *fetcher) storeEarly(ctx context.Context, parts []fetchedPart) (flushes []func()) {
+	for _, part := range parts {
+		log := part.item.p.Log()
+		if log == nil {
+			break
+		}
+		flush := log.PostponeFlush(len(part.response.RecordBatches))
+		if flush == nil {
+			break
+		}
+		f.store(ctx, part)
+		flushes = append(flushes, flush)
+	}
+	return flushes
 }
 
 // pacerOf returns nil unless a partition must be written in steps. The kernel decides when to write a log that is not durable.
@@ -125,12 +137,12 @@ func (f *fetcher) applyInSteps(ctx context.Context, pacer *vfs.Pacer, parts []fe
 			step = planned // a part is not split, and as one of the pacer's smallest steps it would make the disk's latency look long
 		}
 		count, bytes := firstParts(parts, step.Bytes)
-		early := 0 // another step can use the disk while these are copied
-		for ; early < count && parts[early].onlyFillsCache(); early++ {
-			f.store(ctx, parts[early])
-		}
+		flushes := f.storeEarly(ctx, parts[:count])
 		step.Begin()
-		for _, part := range parts[early:count] {
+		for _, flush := range flushes {
+			flush()
+		}
+		for _, part := range parts[len(flushes):count] {
 			f.store(ctx, part)
 		}
 		for _, part := range parts[:count] {

@@ -18,10 +18,11 @@ type durability struct {
 	owner     journal.Owner
 
 	// synced is how far the segments are fsynced. The recovery point is higher if the log start offset passed it.
-	synced atomic.Int64
-	stream atomic.Pointer[journal.Stream] // nil unless the journal may have entries under mark
-	mark   journalMark
-	onSafe atomic.Pointer[func()] // see Log.OnSafe
+	synced    atomic.Int64
+	stream    atomic.Pointer[journal.Stream] // nil unless the journal may have entries under mark
+	mark      journalMark
+	onSafe    atomic.Pointer[func()] // see Log.OnSafe
+	postponed atomic.Int32           // see Log.PostponeFlush
 
 	// While inPlaceAbove is not 0, the log's appends are left to fsyncs of its segment, and are written only once. It is the journal's
 	// LargeBytes that they have exceeded. The log returns to the journal after a flush of less than half of that, or when that rises.

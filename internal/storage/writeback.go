@@ -63,8 +63,16 @@ func stepStart(partition int32, pos int64) int64 {
 	return max(0, pos-(pos+shift)%writebackStep)
 }
 
-// OnlyFillsCache reports whether an append of that size is a part of no fsync but the log's own, for which other logs do not wait.
-func (l *Log) OnlyFillsCache(bytes int) bool {
-	j := l.placement.Load().Journal
-	return bytes > journal.LargeRoundBytes && !l.config.Load().EarlyWriteback && (j == nil || !j.HasRounds())
+// PostponeFlush makes an append of that size only fill the page cache, until resume is called. It returns nil if the append would be
+// a part of a write for which other logs wait.
+func (l *Log) PostponeFlush(bytes int) (resume func()) {
+	j := l.journal()
+	if bytes <= journal.LargeRoundBytes || l.config.Load().EarlyWriteback || j == nil || j.HasRounds() {
+		return nil
+	}
+	l.durable.postponed.Add(1)
+	return func() {
+		l.durable.postponed.Add(-1)
+		l.flushUnjournaled()
+	}
 }
