@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"math"
 	"slices"
+	"sync/atomic"
 
 	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/vfs"
@@ -20,7 +21,7 @@ type catalog struct {
 	topic     logfile.TopicHash
 	partition int32
 	tiered    bool          // see logfile.List
-	cleanedTo Offset        // see Log.LimitCleanedTo
+	cleanedTo atomic.Int64  // see Log.LimitCleanedTo; it is also read without mu
 	stored    *logfile.List // nil if there is no file
 	// unknown means that the file may differ from stored: it is damaged, or a write of it failed.
 	unknown  bool
@@ -51,9 +52,10 @@ func (c *catalog) load(topic kmeta.UUID, partition int32, inv *logfile.Inventory
 	c.partition, c.unknown = partition, inv.ListFault != nil
 	switch {
 	case inv.HasList:
-		c.stored, c.cleanedTo = new(inv.List), inv.List.CleanedTo
+		c.stored = new(inv.List)
+		c.cleanedTo.Store(int64(inv.List.CleanedTo))
 	case !expectsList:
-		c.cleanedTo = math.MaxInt64
+		c.cleanedTo.Store(math.MaxInt64)
 	}
 }
 
@@ -113,7 +115,9 @@ func (c *catalog) saveSpare(l *Log) error {
 func (c *catalog) write(dir *logfile.Dir, entries []logfile.ListedSegment, evenIfEmpty bool) error {
 	var list *logfile.List
 	if len(entries) > 0 || evenIfEmpty {
-		list = &logfile.List{Partition: c.partition, CleanedTo: c.cleanedTo, Segments: entries, Topic: c.topic, Tiered: c.tiered}
+		list = &logfile.List{
+			Partition: c.partition, CleanedTo: Offset(c.cleanedTo.Load()), Segments: entries, Topic: c.topic, Tiered: c.tiered,
+		}
 	}
 	if !c.unknown && list.Equal(c.stored) {
 		return nil
@@ -167,15 +171,18 @@ func (c *catalog) upgrade() {
 func (l *Log) LimitCleanedTo(checkpoint Offset) Offset {
 	l.catalog.mu.Lock()
 	defer l.catalog.mu.Unlock()
-	l.catalog.cleanedTo = min(l.catalog.cleanedTo, max(checkpoint, 0))
-	return min(l.catalog.cleanedTo, checkpoint)
+	l.catalog.cleanedTo.Store(int64(min(l.CleanedTo(), max(checkpoint, 0))))
+	return min(l.CleanedTo(), checkpoint)
 }
+
+// CleanedTo returns the offset below which the list of segments calls them compacted. It never waits for the disk.
+func (l *Log) CleanedTo() Offset { return Offset(l.catalog.cleanedTo.Load()) }
 
 // SetCleanedTo records with the list of segments that they are compacted up to an offset. End stores it.
 func (c *Compaction) SetCleanedTo(offset Offset) {
 	c.log.catalog.mu.Lock()
 	defer c.log.catalog.mu.Unlock()
-	c.log.catalog.cleanedTo = offset
+	c.log.catalog.cleanedTo.Store(int64(offset))
 }
 
 // unlist must succeed before segments are deleted or truncated. The files are locked. keeps I31

@@ -207,7 +207,7 @@ func (c *call) whyAbsent(t *metadata.Topic, partition int32, offset record.Offse
 	if offset >= l.bounds.HighWatermark {
 		return " yet"
 	}
-	if names := c.removers(l); names != nil {
+	if names := l.removers(); names != nil {
 		return "; " + strings.Join(names, " or ") + " may have removed it"
 	}
 	return ""

@@ -71,8 +71,8 @@ func (s topicSize) add(share topicSize) topicSize {
 }
 
 // removers names what may have taken records from the middle of a log.
-func (c *call) removers(l ledLog) (names []string) {
-	if l.Config().Compact || c.node.Logs.CleanedTo(l.Partition()) > l.bounds.Start {
+func (l ledLog) removers() (names []string) {
+	if l.Config().Compact || l.CleanedTo() > l.bounds.Start {
 		names = append(names, "compaction")
 	}
 	if storage.WasFiltered(l.Log) {
@@ -213,7 +213,7 @@ func (c *call) topicSizes(topics []*metadata.Topic) (all []topicSize) {
 			size := unknownSize
 			if l, ok := c.ledLog(t, int32(n)); ok {
 				size = topicSize{Offsets: int64(l.bounds.HighWatermark - l.bounds.Start), Transactional: l.HasMarkers()}
-				if size.Sparse = c.removers(l) != nil; withBytes {
+				if size.Sparse = l.removers() != nil; withBytes {
 					size.Bytes = l.Size()
 				}
 			}
@@ -266,7 +266,7 @@ func describeTopic(c *call) (any, error) {
 		withBytes := c.seesCluster()
 		for n, l := range c.led(t) {
 			row := rows[n]
-			row.Transactional, row.Sparse = l.HasMarkers(), c.removers(l) != nil
+			row.Transactional, row.Sparse = l.HasMarkers(), l.removers() != nil
 			if row.LogStart, row.HighWatermark = l.bounds.Start, l.bounds.HighWatermark; withBytes {
 				row.Bytes = l.Size()
 				if remote := remotelog.Of(l.Log).Status(); remote != nil {
