@@ -122,8 +122,10 @@ func (p *perfRun) initTransactions(ctx context.Context) error {
 		// The retries hide that the broker closes each connection, as it does if a login is missing.
 		probe, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
-		if errors.As(p.producer.Client.Ping(probe), new(*kgo.ErrFirstReadEOF)) {
-			return timeout.CausedBy(errors.New("the broker closes each connection; it may need a SASL login: check security.protocol"))
+		for range 3 { // a ping can share its connection with one of those retries, which then gets the error
+			if errors.As(p.producer.Client.Ping(probe), new(*kgo.ErrFirstReadEOF)) {
+				return timeout.CausedBy(errors.New("the broker closes each connection; it may need a SASL login: check security.protocol"))
+			}
 		}
 		return timeout
 	}
