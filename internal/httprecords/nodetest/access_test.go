@@ -1,4 +1,4 @@
-package httprecords_test
+package nodetest
 
 import (
 	"fmt"

@@ -1,0 +1,2 @@
+// Package nodetest tests the HTTP listener against nodes.
+package nodetest
