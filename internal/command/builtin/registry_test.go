@@ -22,7 +22,7 @@ import (
 type namedBrokers struct{}
 
 func (namedBrokers) Request(ctx context.Context, address string, req kmsg.Request) (kmsg.Response, error) {
-	isProbe := bytes.Contains(req.(*private.Message).Body, []byte("/registry/\n"))
+	isProbe := bytes.Contains(req.(*private.Message).Body, []byte("/registry:/\n"))
 	status := http.StatusOK
 	switch {
 	case address == "frozen":

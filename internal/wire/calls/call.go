@@ -23,12 +23,12 @@ type Service string
 // The services.
 const (
 	Admin    Service = ""
-	Console  Service = "/console"
-	Registry Service = "/registry"
+	Console  Service = "/console:"
+	Registry Service = "/registry:"
 	// RegistryLog reads the topic _schemas at its leader.
-	RegistryLog Service = "/schemas-log"
+	RegistryLog Service = "/schemas-log:"
 	// KafkaAPI runs one of Kafka's requests.
-	KafkaAPI Service = "/kafka"
+	KafkaAPI Service = "/kafka:"
 )
 
 // A Caller is for whom a node makes a call. The zero value is that node itself.
@@ -81,7 +81,7 @@ func decode(request []byte) (Call, error) {
 
 func serviceOf(request []byte) Service {
 	for _, s := range []Service{Console, Registry, RegistryLog, KafkaAPI} {
-		if rest, found := bytes.CutPrefix(request, []byte(s)); found && bytes.HasPrefix(rest, []byte("/")) {
+		if bytes.HasPrefix(request, []byte(s)) {
 			return s
 		}
 	}

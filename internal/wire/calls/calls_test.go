@@ -14,6 +14,7 @@ func TestBothFormsKeepTheCaller(t *testing.T) {
 	ann := &Caller{Principal: auth.Principal{Name: "ann", Groups: "ops"}, Host: netip.MustParseAddr("192.0.2.1")}
 	for _, c := range []Call{
 		{Service: Console, Method: "POST", URL: "/api/v1/topics?a=b", Body: []byte("\n{\n"), For: ann, Relayed: true, Local: true},
+		{Service: Console, Method: "GET", URL: "session", Body: []byte("x"), For: ann},
 		{Service: Registry, Method: "DELETE", URL: "/config", Body: []byte("x")},
 		{Service: Registry, Method: "DELETE", URL: "/config", Body: []byte("x"), For: ann},
 		{Service: Registry, Method: "DELETE", URL: "/config", Body: []byte("x"), For: &Caller{}},
@@ -33,7 +34,7 @@ func TestBothFormsKeepTheCaller(t *testing.T) {
 
 func FuzzDecode(f *testing.F) {
 	f.Add([]byte("/health?local=true"))
-	f.Add([]byte("/console/a\n{\"Method\":\"PUT\",\"For\":{\"Host\":\"::1\"}}\nbody"))
+	f.Add([]byte("/console:/a\n{\"Method\":\"PUT\",\"For\":{\"Host\":\"::1\"}}\nbody"))
 	f.Fuzz(func(t *testing.T, request []byte) {
 		c, err := decode(request)
 		if err != nil {
