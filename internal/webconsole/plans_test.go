@@ -190,7 +190,7 @@ func scenes() map[string]scene {
 		"DELETE /subject": {
 			change: "DELETE /subject?name=NAME", shows: "1 version of NAME",
 			prepare: func(s stage) { s.register("int") }, harm: func(s stage) { s.register("long") },
-			harmless: func(s stage) { s.do("DELETE /subject?name=NAME&version=1") }, check: "GET /subject?name=NAME", unchanged: "long",
+			harmless: writes, check: "GET /subject?name=NAME", unchanged: "long",
 		},
 	}
 }
