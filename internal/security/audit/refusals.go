@@ -145,5 +145,6 @@ func (l *Log) noteDenial(d acl.Denial) {
 	}
 	d.ClientID, d.Name = clip(d.ClientID), clip(d.Name)
 	who := Client{User: clip(d.Principal.Name), ID: d.ClientID, Host: d.Host}
-	l.streaks.add(streakKey{Client: who, operation: d.Operation, resource: d.Resource, name: d.Name}, time.Now(), func(s *Streak) { s.Denial = &d })
+	key := streakKey{Client: who, operation: d.Operation, resource: d.Resource, name: d.Name}
+	l.streaks.add(key, time.Now(), func(s *Streak) { s.Denial = &d })
 }
