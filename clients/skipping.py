@@ -2,7 +2,10 @@
 
 The record is the first of its partition, so no group has processed anything. Each must then read all the others, once and in order.
 """
-import collections, json, os, subprocess
+import collections
+import json
+import os
+import subprocess
 
 import node
 from node import Failed, Process, wait
