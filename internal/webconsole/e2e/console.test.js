@@ -147,7 +147,7 @@ test('the records come first, on a phone too, and the rest is behind buttons', a
   await page.getByRole('button', { name: 'Actions' }).press('Enter');
   await audit('actions');
   for (const key of ['Tab', 'Enter']) await page.keyboard.press(key);
-  await see('This breaks key order');
+  await see('their new records lose their order');
   await page.keyboard.press('Escape');
   await page.locator('button:focus[aria-expanded=false]', { hasText: 'Actions' }).waitFor();
 });
