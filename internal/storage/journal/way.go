@@ -19,11 +19,10 @@ const (
 	busyShare, queuedFactor = 0.8, 3
 	// A group counts as the quickest for up to twice quickestTime. That outlasts three verdicts, so one lost trial is not the last.
 	quickestTime = 3 * time.Minute
-	// A sample is calm if it is worth no trial, and its bytes wait for less than calmWait. The calm rate is their mean over calmSpan.
-	// When the disk stalls after that long a calm, the journal gets stallTime to catch up, unless the load has more than doubled.
-	// The load is the mean rate since the last calm sample, because a single sample can be fast with the backlog of the stall.
-	// A trial would compare the journal during the stall with the rounds after it.
-	calmWait, calmSpan, stallTime = 50 * time.Millisecond, 4 * time.Second, 10 * time.Second
+	// A sample is calm if it is worth no trial, and its bytes wait for less than calmWait. Writes also queue when the disk stalls, and a
+	// trial would then compare the journal during the stall with the rounds after it. So the journal may first try to catch up, for as
+	// many bytes as it has carried in about the last calmSpan of calm. A load that is new, or has grown, soon exceeds that.
+	calmWait, calmSpan = 50 * time.Millisecond, 15 * time.Second
 	// Writing in place beats the journal if it has gainMin times its rate. But a replica's rate is that of its slowest peer, which may
 	// still use its journal. So it also wins with levelMin times the rate, if its commits take at most waitMax times as long.
 	gainMin, levelMin, waitMax = 1.1, 0.85, 2.0 / 3
@@ -116,10 +115,8 @@ type chooser struct {
 	quickest   recentMin // of the groups
 	lastCommit time.Time // its end
 	trials     uint64    // that have begun
-	calmRate   float64
-	calmFor    time.Duration // the calm samples of this load together
-	calmAt     time.Time     // the end of the last of them
-	sinceCalm  float64       // the bytes of the later samples
+	calmBytes  float64   // of the recent calm samples
+	sinceCalm  float64   // the bytes of the later samples
 
 	journal, inPlace result // of the last sample that judged each
 	misses           int    // consecutive probes that were slow, or samples in which the way has not kept its lead over the other
@@ -138,7 +135,7 @@ func (c *chooser) countUngathered(bytes int) { c.sample.bytes += bytes }
 func (c *chooser) observe(now time.Time, done commit) {
 	pause := now.Sub(c.lastCommit) - done.took
 	if c.lastCommit = now; pause > sampleTimeMax { // the load has ended, which says nothing about either way
-		c.way, c.sample, c.calmRate, c.calmFor = journaling, sample{}, 0, 0
+		c.way, c.sample, c.calmBytes = journaling, sample{}, 0
 	}
 	if done.late && c.way.hasRounds() { // all writes would be slow until a sample has shown the same
 		if c.way == inPlace {
@@ -200,13 +197,12 @@ func (c *chooser) next(now time.Time, length time.Duration) way {
 			c.misses = 0
 		}
 		queues := c.worthTrying(length)
-		if c.sinceCalm += bytes; !queues && got.wait < calmWait.Seconds() {
-			c.calmFor += length
-			c.calmRate += (got.rate - c.calmRate) * min(length.Seconds()/min(c.calmFor, calmSpan).Seconds(), 1)
-			c.calmAt, c.sinceCalm = now, 0
+		c.sinceCalm += bytes
+		if !queues && got.wait < calmWait.Seconds() {
+			c.calmBytes = c.calmBytes*max(1-length.Seconds()/calmSpan.Seconds(), 0) + bytes
+			c.sinceCalm = 0
 		}
-		since := now.Sub(c.calmAt)
-		stalled := c.calmFor >= calmSpan && since < stallTime && c.sinceCalm < 2*c.calmRate*since.Seconds()
+		stalled := c.sinceCalm < c.calmBytes
 		if queues && (c.inPlaceWon || (!stalled && (!verdictStands || c.misses >= missesMax))) {
 			c.trialBegan, c.misses = now, 0
 			c.trials++

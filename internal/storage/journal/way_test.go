@@ -189,10 +189,10 @@ func TestAStallOfTheDiskStartsATrialOnlyIfItLastsOrTheLoadHasGrown(t *testing.T)
 		lasts  time.Duration
 		trials bool
 	}{
-		"the disk stalls":     {1e6, stallTime - time.Second, false},
-		"the backlog follows": {3e6, stallTime - time.Second, false},
-		"it stays slow":       {1e6, stallTime + time.Second, true},
-		"the load has grown":  {5e6, time.Second, true},
+		"the disk stalls":     {1e6, calmSpan, false},
+		"the backlog follows": {3e6, calmSpan / 3, false},
+		"it stays slow":       {1e6, 2 * calmSpan, true},
+		"the load has grown":  {5e6, calmSpan / 3, true},
 	} {
 		var c chooser
 		now := time.Unix(1e9, 0)
@@ -207,5 +207,25 @@ func TestAStallOfTheDiskStartsATrialOnlyIfItLastsOrTheLoadHasGrown(t *testing.T)
 		if (c.trials > 0) != test.trials {
 			t.Errorf("%s: %d trials", name, c.trials)
 		}
+	}
+}
+
+// Another program fills the disk for one second in three, from soon after the load has begun. The journal catches up each time.
+func TestBurstsOnTheDiskStartNoTrial(t *testing.T) {
+	var c chooser
+	now := time.Unix(1e9, 0)
+	for range 100 {
+		for _, phase := range []struct {
+			commits, bytes int
+			took           time.Duration
+		}{{200, 200_000, 10 * time.Millisecond}, {4, 2e6, 250 * time.Millisecond}, {4, 4e6, 50 * time.Millisecond}} {
+			for range phase.commits {
+				now = now.Add(phase.took)
+				c.observe(now, commit{took: phase.took, bytes: phase.bytes, movable: phase.bytes})
+			}
+		}
+	}
+	if c.trials > 0 {
+		t.Errorf("%d trials", c.trials)
 	}
 }
