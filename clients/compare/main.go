@@ -15,7 +15,7 @@ import (
 )
 
 // page names the known differences, in the first column of the table below heading.
-const page, heading = "docs/reference/all-differences.md", "## Definitions\n"
+const page, heading = "docs/reference/differences-from-kafka.md", "## Definitions\n"
 
 // facts maps a subject, such as "setting topic retention.ms", to its definition.
 type facts map[string]string

@@ -13,7 +13,7 @@ import (
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
-// docs/reference/all-differences.md lists these.
+// docs/reference/differences-from-kafka.md lists these.
 var (
 	readOnlyAtStart = []string{
 		"config.providers", "num.recovery.threads.per.data.dir", "sasl.enabled.mechanisms", "sasl.kerberos.principal.to.local.rules",

@@ -190,11 +190,11 @@ func (o *oracleRun) apply(kind string) (command, result string, err error) {
 		o.committed = max(o.committed, o.boundary(min(o.between(o.committed, end+3), end)))
 	case "truncate":
 		to := o.between(max(start-2, end-12, 0), end+1)
-		if o.retriable = nil; o.boundary(to) < start { // a documented difference: Kafka may keep the segment
+		if o.retriable = nil; o.boundary(to) < start { // a known difference: Quire deletes the whole log, and Kafka may keep a segment
 			o.note(exceptTruncatedBelowStart, true)
 			return fmt.Sprint("restart-at ", min(to, start)), "", o.log.Truncate(to)
 		}
-		// A documented difference: inside a batch or a gap, Kafka leaves a gap up to the offset.
+		// A known difference: inside a batch or a gap, Kafka leaves a gap up to the offset.
 		kafkaTo := o.keptEnd(o.boundary(to))
 		o.note(metTruncation, to < end)
 		o.note(exceptTruncatedInside, kafkaTo != to)
@@ -218,7 +218,7 @@ func (o *oracleRun) apply(kind string) (command, result string, err error) {
 	case "reopen":
 		if start == end && o.log.Size() > 0 {
 			o.note(exceptNotReopened, true)
-			break // a documented difference: Kafka forgets the producers and the epoch of a log whose records are all deleted
+			break // a known difference: Kafka forgets the producers and the epoch of a log whose records are all deleted
 		}
 		// A documented difference: after a restart, Kafka recognizes only the retry of a producer's last batch.
 		o.retriable = slices.DeleteFunc(o.retriable, func(b sentBatch) bool {
@@ -235,7 +235,7 @@ func (o *oracleRun) apply(kind string) (command, result string, err error) {
 		case o.options.Config.IndexBytesMax < 100:
 			how = "clean" // Kafka's recovery fails if a tiny index fills up
 		case start > o.log.FirstBaseOffset() || start > 0 && how == "rescan":
-			how = "clean" // a documented difference: recovery may keep producers of deleted records, which Kafka's forgets
+			how = "clean" // a known difference: recovery may keep producers of deleted records, which Kafka's forgets
 		}
 		o.note(metRecovery, how != "clean")
 		o.note(exceptNotRecovered, how != drawn)

@@ -16,8 +16,31 @@ import (
 	"github.com/quire-log/quire/internal/testing/seeds"
 )
 
-// This file has the differences from Kafka that the oracle allows. Each is a line in docs/reference/all-differences.md.
+// This file has the differences from Kafka that the oracle allows.
 // Mostly, a client does not send the request that would show one. Where a timer or a downgrade shows one, the sequence ends.
+// docs/reference/differences-from-kafka.md has those that an application can meet. In a downgrade, the last member of the consumer
+// protocol leaves a group, and in an upgrade the first one joins. These are the others:
+//
+//   - After a downgrade, the members keep their partitions, and rebalance if those are not their targets, also after a load.
+//     Kafka can keep an incomplete assignment, and forgets the rebalance at a load. The new leader has the lowest member id.
+//   - After a downgrade, a SyncGroup for another of the member's protocols gets REBALANCE_IN_PROGRESS, because Kafka's
+//     INCONSISTENT_GROUP_PROTOCOL ends Java's consumer. A static member that causes a downgrade gets the real generation, not 0.
+//   - A downgrade cancels the rebalance timeouts, and a classic member's JoinGroup the one that a load started for it.
+//     Kafka's keep running, and can remove a live member.
+//   - The delay of the first rebalance ends when all members leave. Only a member that joins during that delay extends it.
+//   - Kafka answers UNKNOWN_SERVER_ERROR to an unparsable subscription in a consumer group (INCONSISTENT_GROUP_PROTOCOL here),
+//     to an OffsetFetch with an epoch but no member id (UNKNOWN_MEMBER_ID), and to an upgrade in the first rebalance (KAFKA-21467).
+//   - The SyncGroup of a static member's new instance counts for the old one's, for which Kafka waits and then rebalances.
+//     The new instance's topics are protected from the deletion of offsets at once, and in Kafka from the next generation.
+//   - A waiting SyncGroup of a removed member gets UNKNOWN_MEMBER_ID. Kafka never responds.
+//   - A SyncGroup to a stable group renews the session, as a heartbeat does.
+//   - After a load, a classic member of a consumer group keeps its own session timeout, where Kafka gives it the group's.
+//     A static member that left while it was revoking may return within its session timeout, not its rebalance timeout.
+//   - A group that never had members is deleted with its last offset, and a new group is kept while its first member fetches
+//     its id. Kafka can delete either at its next check for expired offsets.
+//   - From Kafka 4.4.1: an upgrade drops second owners (KAFKA-21684), and SyncGroup accepts the protocol from before it
+//     (KAFKA-21719). During a load, SyncGroup gets REBALANCE_IN_PROGRESS (KAFKA-21468). A JoinGroup with an unknown member id
+//     leaves an empty consumer group alone (KAFKA-21646).
 
 const metLongSequence = "30 equal steps"
 

@@ -48,7 +48,7 @@ type run struct {
 type counts struct {
 	compared  int
 	succeeded map[apiVersion]bool
-	tolerated map[string]int // responses, by the words of the manual
+	tolerated map[string]int // responses, by the name of the difference
 }
 
 func newCounts() counts { return counts{succeeded: map[apiVersion]bool{}, tolerated: map[string]int{}} }

@@ -10,7 +10,7 @@ import (
 )
 
 func TestTokensAndKeysGetKafkasVerdicts(t *testing.T) {
-	// docs/reference/all-differences.md lists these.
+	// docs/reference/differences-from-kafka.md lists these.
 	differs := []string{"Ed448", "unreadable certificate in the header", "unreadable key in the header"}
 	verdicts := golden.ReadVerdicts(t, "tokens")
 	synctest.Test(t, func(t *testing.T) {
