@@ -74,7 +74,7 @@ func TestAWrongSituationNamesItsMistake(t *testing.T) {
 }
 
 func TestTheManualHasEachPartAndFeature(t *testing.T) {
-	page, err := os.ReadFile(golden.Root(t, "docs", "contributors", "ordinary.md"))
+	page, err := os.ReadFile(golden.Root(t, "internal", "testing", "ordinary", "README.md"))
 	must.Succeed(t, err)
 	for _, p := range allParts() {
 		for _, name := range append(p.needs, feature(p.name)) {

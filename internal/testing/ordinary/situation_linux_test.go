@@ -112,7 +112,7 @@ func (s situation) check() error {
 	}
 	for _, p := range s.parts() {
 		if p.fits != nil && !p.fits(s) {
-			return fmt.Errorf("%s does not fit %q; docs/contributors/ordinary.md says what it needs", p.name, s)
+			return fmt.Errorf("%s does not fit %q; internal/testing/ordinary/README.md says what it needs", p.name, s)
 		}
 	}
 	return nil
