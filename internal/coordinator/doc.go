@@ -16,4 +16,13 @@
 //	I10 from transaction version 2, no write or commit marker joins an earlier transaction of its producer; that is aborted first
 //
 // Connections, request decoding and the controller are not known here.
+//
+// # Transactions after a loss of records
+//
+// A power cut or an unclean election can cut the logs of one transaction at different points (docs/decisions/0020). The remedies are:
+//   - If the record of an open transaction or a marker is lost, the partition's leader asks all coordinators, and aborts what none of them
+//     knows (I7). Any report of an ongoing transaction keeps it open, but an abort needs an answer from committed records.
+//   - If the records after a decision to commit are lost, the coordinator repeats the marker. The leader recognizes the repetition by its
+//     producer epoch, or before transaction version 2 by its timestamp.
+//   - If producer epochs are lost, InitProducerId gives one above the highest that any replica on the coordinator's broker has seen.
 package coordinator

@@ -13,4 +13,23 @@
 //
 // Eraser.Run is one goroutine, which rewrites one log at a time until shutdown. Each of at most 16 scans has two goroutines:
 // one reads the files, and one cancels the scan when its client stops polling.
+//
+// # The request
+//
+// A request is a JSON object (erasedkeys.Request), split over the configs erase.state.ID.N, whose values DescribeConfigs hides. A key's
+// digest is the first 16 bytes of the SHA-256 of the salt and the key, and the salt is the id of the cluster in which it was made. The
+// client sends it as an IncrementalAlterConfigs of the topic, with the names quire.erase.ID.N. So it is forwarded, authorized and audited
+// like any change of a config, and a Kafka controller refuses it.
+//
+// A request ends at a leader epoch and an offset in each partition. The controller accepts only the current epochs, and brokers replay the
+// metadata in order, so every later leader knows of the request before it leads.
+//
+// # The copies
+//
+// A follower's appends, repairs and restores are filtered too, because their sender may not know of the request. So one scan of the
+// existing segments is enough. A remote segment is replaced by a filtered upload with the same offsets. An upload that has just recorded
+// its start is abandoned if keys were erased from its segment meanwhile, because the scan may have missed it.
+//
+// The only stray directories that are rewritten are those with records that were set aside. The request's ends do not apply to such a
+// diverged log, so the keys are removed from all of it.
 package erase

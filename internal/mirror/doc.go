@@ -47,4 +47,14 @@
 //	    erases it from the successor too, and neither restores nor exports a record that either cluster has erased
 //	I19 outside the home cluster, a copy fsyncs as often as its source, and waits for as many replicas if it has them
 //	I20 a copy gets the metadata.Originals of its source before its first record, and later ones before a promotion opens it
+//
+// Every change of a default broker config makes the brokers reconfigure all logs. So only a copy's state is such a config, and values that
+// change often, such as the lag, are records. A deleted copy's name is reserved in the same batch as its deletion.
+//
+// A source that is down cannot say which ids it has given out. So with its first copy, the target switches to a random range of producer
+// ids, and its existing transactional ids keep theirs. Schema ids have too few bits for that, so the target's registry skips a million when
+// _schemas is opened. A standby without that copy skips none, and neither does Confluent's registry.
+//
+// Each cluster stores its role once it is a target, because a mirror may have no right to write to its source. The newer record applies. A
+// pair without stored roles gets them from its topics' states. After two reversals those are ambiguous, and both clusters count as home.
 package mirror

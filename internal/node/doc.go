@@ -25,4 +25,7 @@
 //	    has found no loss
 //
 // Request handlers are in package api, HTTP routes in package admin.
+//
+// A signal, Close and a decommission hand the node's work over, and close its logs. A replaced quorum only closes the logs. A fatal error,
+// Abort and a failed start close them only if the broker has not registered yet, and its last stop was clean.
 package node

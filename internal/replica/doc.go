@@ -35,4 +35,18 @@
 //	I25 a follower whose log ends below PurgedTo appends to it only in the leader epoch in which it was empty
 //	I26 a replica that is behind, and that its leader can neither have in the ISR nor be adding to it, shares no fetcher with one that
 //	    clients wait for, but for a first small read
+//
+// # Limits
+//
+// The limits of I24 are explained in docs/decisions/0074. A new replica whose first copy was interrupted by a restart or a change of leader
+// begins again (I25), because two leaders may have compacted differently. The cleaner keeps tombstones while this broker cannot be sure of
+// the ISR, which is while it is behind the metadata log or knows no active controller, and for 5 s afterwards.
+//
+// When a cluster leaves Kafka's rules, the first limit is the highest start of the replicas, because the lowest would make most partitions
+// copy expired records back. A recovered quorum forgets all limits, because the lost metadata may have had higher ones.
+//
+// # Fsyncs under the partition's lock
+//
+// Partition.mu keeps appends out while the role changes. A mark is fsynced under it only with a new leader epoch, a new log, a change of
+// the flush settings, or a loss.
 package replica

@@ -26,4 +26,14 @@
 //	I14 only a record's producer is told any of its content. The log and the reasons in a Status have none
 //
 // A Registry holds no copy until it is used. docs/decisions/0073 gives the reasons for this design.
+//
+// These are the reasons for some details:
+//   - Before a refusal, a node asks the other replicas whether they know of a newer leader (I3), because a deserializer does not retry a
+//     404. While the topic cannot be read, a request that the copy cannot answer gets 503 after 15 seconds.
+//   - The copy is rebuilt after each change of leader, because an unclean election can change the log, and after a gap in the offsets.
+//   - A permanent deletion first writes the highest id into a NOOP record, which other registries ignore (I4).
+//   - An id is reserved for each lost offset (I6). If the end of the log is lost, their number is unknown, so changes are refused until an
+//     operator acknowledges the loss.
+//   - The first change creates the topic. Until then it can be restored from a backup, and a test sees no topic that it did not create.
+//   - Another registry is recognized by a group with the protocol type sr (I7), because the group's id can be configured.
 package schemaregistry

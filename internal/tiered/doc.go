@@ -24,4 +24,8 @@
 // Until the node stops, Manager.Run schedules the tasks, and a second goroutine maintains the claim on the store. Further goroutines
 // end with their work: one per partition that is being checked, one per upload and for each of its objects, one per cache entry that is
 // loading, and the tests of the store.
+//
+// If the store does not confirm an upload's CRC-32C, the broker reads the object back. The objects of an abandoned upload can arrive late,
+// from an earlier leader or from a request that has timed out. So a broker ends its uploads within a minute after it stops leading, a new
+// leader starts the wait of I11 again, and the broker that made a failed upload also deletes it twice.
 package tiered

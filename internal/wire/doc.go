@@ -24,4 +24,7 @@
 // responses are pending. The sweeper periodically closes idle and stalled connections, and cancels handlers whose client is gone.
 //
 // Topics, logs and configs are not known here.
+//
+// Go's runtime checks the network only when no goroutine is runnable, or every 10 ms, so runtime.Gosched would not keep I8. Instead, the
+// first connection of a round (rounds.go) waits on a pipe that is already readable, which makes the runtime check the network.
 package wire

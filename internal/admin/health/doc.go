@@ -8,4 +8,9 @@
 //	I4  a node that has answered is never called down
 //
 // The package does no I/O, reads no clock and runs no goroutines. Package admin builds the views.
+//
+// A view includes fenced brokers and dedicated controllers, because a hung disk is a common reason to be fenced. The asking node compares
+// the clocks of all answers, because no node can tell by itself whose is wrong. The age of records comes from the leader's monotonic clock,
+// because producers choose their timestamps. Records from before its leadership count by their timestamps for a group's lag, but never for
+// a hanging transaction. The metric quire_group_lag_seconds always uses timestamps, as retention does.
 package health

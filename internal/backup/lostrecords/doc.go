@@ -8,4 +8,10 @@
 //	I4  no record below the log start offset is chosen
 //	I5  a Selection holds at most recordsMax records, without their contents
 //	I6  a transaction whose commit marker was lost is chosen with its records from before the loss, once the partition has aborted them
+//
+// For records that were set aside, the commit marker of I2 may be in the new leader's log. The producer's next marker there counts only if
+// it is a commit that raises the epoch by one, because any other may belong to another transaction. A corrupt batch may have been a marker,
+// so the transactions that are open at it are skipped with it.
+//
+// Records are restored as non-transactional ones. Each loss has its own producer id, so the leader drops what two runs both send.
 package lostrecords

@@ -16,4 +16,7 @@
 //
 // Callers keep I5, I6, I8 and the order of I2. Stored state, such as partitions, groups and schemas, takes no claim. It is measured,
 // and reduces the free memory.
+//
+// The running loans of I1 could together exceed the limit, so each share shrinks to a quarter while nothing is free. The wait of I9 is
+// bounded because the reader may hold a log's lock or another batch. A reader's turn ends when the garbage collector frees its batch.
 package memory

@@ -3,4 +3,6 @@
 //
 //	I1  the properties of a profile are used only with the addresses that it was saved with
 //	I2  a command has one deadline, which begins before it connects; if it fails after a wait, its error names the sick brokers
+//
+// A signal keeps its default action. Only a command that has something to finish, such as a commit of offsets, cancels its context instead.
 package connect

@@ -7,4 +7,7 @@
 //	I3  a move keeps the replication factor unless another was asked for, and a rebalance never narrows a partition's racks
 //	I4  every move of a rebalance lowers an imbalance that later moves do not raise again, so it ends and nothing oscillates
 //	I5  a batch is bounded for each broker and in total
+//
+// A node may stop unless a partition that takes writes now would stop taking them. Otherwise a cluster whose disks are all full could never
+// get larger ones. In that check, a broker with one full or stalled disk counts as unavailable for all its partitions.
 package balancer

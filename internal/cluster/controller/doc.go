@@ -24,4 +24,18 @@
 //	I16 a leader that still serves is told before it is replaced, and no follower succeeds it while another has shown
 //	    more of its acknowledged records, unless that one is unfit or in maintenance. A leader that can stay, as for maintenance
 //	    or a preferred election, stays until its successor has shown all of them.
+//
+// # Handovers
+//
+// A warned leader makes new writes with acks=1 wait for the ISR, and in a planned handover it does not append them at all (I16). If no
+// follower catches up, maintenance goes on waiting, but a clean shutdown does not, because its process would soon be killed. A leader that
+// cannot be asked learns of a handover only by its pings, so a write with acks=1 can be stored twice, or be lost if the ISR is below
+// min.insync.replicas. A handover that is called off is not announced, so such writes then wait for three seconds.
+//
+// An unfit broker may be unable to learn of its successors, so the answers to its pings say when its metadata is outdated. It then directs
+// clients to other brokers and closes their connections, because clients keep asking a broker to which they are connected. Once it leads
+// nothing, it also stops reading produce requests that arrive slowly.
+//
+// After a restart of all brokers, each gets its preferred leaderships back as soon as it is in sync. After the restart of one, the periodic
+// preferred election does that, as in Kafka.
 package controller

@@ -5,4 +5,9 @@
 //	I3  a chosen id is registered before any directory is formatted with it
 //
 // The package keeps no goroutine running. Settings, listeners and the formatting itself are not known here.
+//
+// A node reads the cluster id and the metadata log from the active controller, and is then formatted as by kafka-storage format
+// --no-initial-controllers. One without an id takes that of the broker that is registered at its address, or else the id after the highest
+// in use. The controller accepts one registration for each id, so nodes that join at once get different ids (I3). The formatting records
+// the quorum in quorum-state, so the node cannot later start a cluster of its own.
 package join

@@ -19,4 +19,14 @@
 // A Quorum runs goroutines that process incoming messages (runInbox), drive raft's clock (runTicks), fetch from the leader
 // (runObserver), update this voter's address (publishAddress), and send and handle recovery notices (runNotices, handleNotices).
 // Each connection to another voter has a goroutine that sends and one that watches it. All use raft through drive, under one lock.
+//
+// # Raft on Kafka's files
+//
+// The term and the vote are in quorum-state, and a snapshot is a .checkpoint file. The commit index is not stored: after a restart it
+// begins at the end of the newest snapshot. An observer turns each Fetch response into an append for its own instance of raft, so all nodes
+// write and truncate through the same code. A sole voter needs no timeouts, so its clock does not tick.
+//
+// For I4, raft gets a voters record as an ordinary entry, and the leader calls ApplyConfChange when it appends the record. It begins a
+// change only when its whole log is committed, including a record of its own epoch. A follower whose voters change, by an append, a
+// truncation or a snapshot, builds a new RawNode from its files. rejoin.go has the rule for I6.
 package quorum

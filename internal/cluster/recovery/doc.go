@@ -5,4 +5,10 @@
 //	I3  no plan is completed while a former voter answers as the leader
 //
 // The package keeps no goroutine running. Settings and listeners are not known here. Package metalog writes the new log.
+//
+// A node tells by a log's end offset which quorum wrote it. The epoch cannot show that, because a raft node adopts any higher one that it
+// hears of. The recovered voter refuses its first start if it finds a leader of the former quorum.
+//
+// A running node whose metadata log is newer than the recovered copy stops, because it would take the topics that the snapshot lacks as
+// deleted, and remove their logs. A starting broker only renames such logs to stray directories.
 package recovery

@@ -16,4 +16,15 @@
 //	I6  among equal logs, none wins that starts later than those of two undamaged members, or of the only one
 //	I7  unless two intact members have answered, LastISR.MayHaveDropped holds for every record from before the election
 //	I8  a log that ends with committed records which such an election lacked is beyond LastISR.Unconfirmed.Elected
+//
+// One disk can be wrong without a sign of damage: a snapshot brings truncated records back, no checksum covers a leader epoch, and a
+// missing first segment looks like retention. So two logs that agree outweigh a third. A replica proves its fsyncs by a mark in its
+// directory, because fsync may have been turned on for the topic only after the power cut.
+//
+// The controller elects no complete replica that does not ping it. After a crash of all nodes it would otherwise make each dead broker the
+// leader in turn, and the last ISR would shrink with each step. A replica that has lost records stays in the LOST directory until it is
+// elected, because a Kafka controller would elect it without a comparison.
+//
+// Brokers report unasked, because a dedicated controller often has no credentials for their listeners. No election waits for a broker that
+// has a new disk or was unregistered, because an operator has confirmed that its log is gone.
 package logelection

@@ -9,4 +9,10 @@
 // was opened last.
 //
 // The numbers of the invariants are those of package mirror. This package keeps I7, I12, I13 and I15.
+//
+// A Promotion can set a group's offsets only while the group has no members in the target. It waits for that before it closes the source,
+// unless the group has committed its own offsets there.
+//
+// The end of a Rehearsal also deletes the opened topics to which nothing was written, because records may have been deleted or erased in
+// them. It refuses a topic that could not be copied again in full.
 package switching

@@ -7,4 +7,8 @@
 //	I4  every listener is on loopback, except those that Access.ContainerHost asks for: one for Kafka clients, and the schema registry
 //	I5  DeleteData deletes a topic of the start only if its partitions, replicas or configs cannot be restored
 //	I6  Start and DeleteData return when every running node has what Hooks.Files declare
+//
+// In a forced rebalance, eager members revoke because they must rejoin, and cooperative ones get empty assignments until none owns a
+// partition. Such a generation is stored without a group leader, so that a new coordinator rebalances again. In the consumer protocol, the
+// target assignment is empty until every member has been told to revoke, or a short time has passed.
 package localcluster

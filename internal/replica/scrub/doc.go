@@ -13,4 +13,15 @@
 //	I10 a segment whose first batch the other replicas contradict is not kept; unless it is damaged anyway, that takes two in the ISR
 //	I11 a pass goes on after a restart where it was; replicas that did not answer a question are asked again within askPause
 //	I12 a repair changes the leader epoch of an intact batch only if no in-sync replica contradicts the new epoch
+//
+// A repair uses the first of these ways that applies:
+//   - It copies the damaged batches from one other replica, or from remote storage. That is not throttled, and needs room for a copy of the
+//     segment.
+//   - It takes each batch from whichever copy has it.
+//   - A follower empties its log and fetches it again (I8), if a segment may be the wrong file, cannot be opened, or was compacted
+//     differently. Only Kafka's replication throttles apply, because a default limit would prolong the lack of a replica.
+//   - A leader records a loss, and serves the rest (I7). It waits for a replica that is down, which may have the batches.
+//
+// A damaged follower goes on fetching meanwhile, because only a fetch response tells it to truncate. A partition is suspect when the
+// cleaner finds corruption in it, or when a follower keeps fetching the same offset.
 package scrub

@@ -15,4 +15,11 @@
 //	I6  instead of I2, a copy of what an election dropped stays for tailAgeMin and tailListedMin,
 //	    and while its partition has an unacknowledged loss
 //	I7  a sweep removes erased keys from such a copy; not even an operator removes a -stray directory during such a loss
+//
+// Kafka deletes a directory that the metadata does not assign. But after a rollback of the metadata it can be the only copy, even if the
+// partition looks healthy and has the same offsets and epochs. The price of I2 is that an operator must delete some directories: if the
+// broker got only a snapshot from after the topic's deletion, or if the last batch was never committed or is compacted away.
+//
+// I5 exists because the bytes of a remaining replica may have gone bad since they were written. It costs one read of the partition. In a
+// compacted or erased log, it checks only the batches that the leader still has.
 package stray

@@ -16,4 +16,7 @@
 //
 // A compiler turns the same JSON into a graph of rules. A check walks that graph and a record's tokens together, and returns the first
 // fault. mismatch.go puts that into words.
+//
+// A pattern is translated for each dialect, and runs on Go's linear-time engine if that can express it, or else on a backtracking one. Each
+// interval between two readings of the clock counts only up to a cap, so one stall of the process makes no check reach its bound.
 package jsonschema

@@ -5,5 +5,5 @@
 // how Go schedules goroutines, so a failing seed may need several runs (-count) to fail again. A pause freezes a
 // node's network traffic, but not its timers. docs/contributors/testing.md has the commands.
 //
-// simulationMutations in the root package lists the rules whose removal the seeds must notice.
+// simulationMutations in package overlay lists the rules whose removal the seeds must notice.
 package simulation

@@ -7,4 +7,9 @@
 //	I4  no error holds a token or a client secret
 //	I5  a user's groups come only from the provider, and are never taken as empty while they are unknown
 //	I6  no account of the provider logs in as a local user, unless a setting names that user
+//
+// For I5, a login fails if the groups claim is malformed or too large, if it only points to another place, or if the UserInfo request
+// fails. A user can edit the scopes of a console login, so one without groups also fails if the provider lists the granted scopes and a
+// requested one is missing. If all were granted, an absent claim means no groups, because most providers leave out an empty list. Nodes
+// accept each other's sessions only if they have the same settings for the prefix, the groups claim and the allowed groups.
 package oauth
