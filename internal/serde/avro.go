@@ -28,6 +28,10 @@ func compileAvro(sources []source) (codec, error) {
 	if err != nil {
 		return nil, err
 	}
+	return newAvroSchema(root)
+}
+
+func newAvroSchema(root *avroType) (_ *avroSchema, err error) {
 	cost := avroCost{sizes: map[*avroType]avroSize{}, visiting: map[*avroType]bool{}, recursive: map[*avroType]bool{}}
 	size := cost.measure(root)
 	s := &avroSchema{root: root, baseMemory: size.memory, memoryPerByte: cost.memoryPerByte}

@@ -145,10 +145,7 @@ func appendDecimal(dst, digits []byte, scale int64) (_ []byte, ok bool) {
 	if len(digits) == 0 || len(digits) > digitsMax/2 || scale > digitsMax || scale < -digitsMax {
 		return nil, false
 	}
-	n := new(big.Int).SetBytes(digits)
-	if digits[0] >= 0x80 {
-		n.Sub(n, new(big.Int).Lsh(big.NewInt(1), uint(8*len(digits))))
-	}
+	n := fromTwosComplement(digits)
 	if scale < 0 || scale > plainScaleMax {
 		return fmt.Appendf(dst, "%de%d", n, -scale), true
 	}

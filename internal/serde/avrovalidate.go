@@ -73,7 +73,7 @@ func (w *avroWalk) value(t *avroType, depth int) (err error) {
 		}
 		return w.value(t.branches[i], depth+1)
 	case "array", "map":
-		return w.blocks(t, depth)
+		return w.eachItem(func() error { return w.item(t, depth) })
 	case "record":
 		for i := range t.fields {
 			if err := w.value(t.fields[i].typ, depth+1); err != nil {
@@ -139,8 +139,8 @@ func (w *avroWalk) text() error {
 	return err
 }
 
-// blocks steps over an array or a map. A negative count is followed by the block's size, by which a reader may skip it.
-func (w *avroWalk) blocks(t *avroType, depth int) error {
+// eachItem reads an array or a map. A negative count is followed by the block's size, by which a reader may skip it.
+func (w *avroWalk) eachItem(read func() error) error {
 	for position := 0; ; {
 		var size int64
 		count, err := w.int()
@@ -152,7 +152,7 @@ func (w *avroWalk) blocks(t *avroType, depth int) error {
 		}
 		start := w.at
 		for range max(count, -count) {
-			if err := w.item(t, depth); err != nil {
+			if err := read(); err != nil {
 				return inField(strconv.Itoa(position), err)
 			}
 			position++

@@ -135,14 +135,13 @@ func registryError(err error, what string) error {
 	case err == nil:
 		return nil
 	case refused && refusal.StatusCode == http.StatusNotFound:
-		return fmt.Errorf("the schema registry has no %s", what)
+		return fmt.Errorf("%w %s", errMissing, what)
 	case refused && refusal.ErrorCode == codeForbidden:
-		return fmt.Errorf("the schema registry refuses to give %s: %w", what, refusal)
+		return fmt.Errorf("%w to give %s: %w", errRefused, what, refusal)
 	case refused && refusal.ErrorCode == codeStoreUnavailable:
 		return fmt.Errorf("%w: %s", errUnavailable, refusal.Message)
 	case refused && (refusal.StatusCode == http.StatusUnauthorized || refusal.StatusCode == http.StatusForbidden):
-		return fmt.Errorf("the schema registry refuses to give %s (HTTP status %d): check its login in the settings",
-			what, refusal.StatusCode)
+		return fmt.Errorf("%w to give %s (HTTP status %d): check its login in the settings", errRefused, what, refusal.StatusCode)
 	case refused && refusal.StatusCode < http.StatusInternalServerError:
 		return fmt.Errorf("the schema registry answers for %s with HTTP status %d: check its URL", what, refusal.StatusCode)
 	case refused:

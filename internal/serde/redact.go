@@ -19,6 +19,8 @@ type Redaction struct {
 	edits   []*edit
 	renames *renames
 	survey  FieldSurvey
+	// DropsRequired also drops a field that the schema requires. In Avro it becomes zero, and in JSON the result may not fit its schema.
+	DropsRequired bool
 }
 
 // An edit drops or replaces what a path leads to. Like the path of a Filter, it goes into every item of an array.
@@ -105,6 +107,11 @@ func ParseRedaction(drops, sets []string) (*Redaction, error) {
 	return x, nil
 }
 
+// Drops reports whether a path of field names is one to drop. x may be nil.
+func (x *Redaction) Drops(path []string) bool {
+	return x != nil && slices.ContainsFunc(x.edits, func(e *edit) bool { return e.drops && slices.Equal(e.path, path) })
+}
+
 // Unmatched returns a sentence about the first field that no value has had so far, or "". It may suggest the name of another field.
 func (x *Redaction) Unmatched() string {
 	i := slices.IndexFunc(x.edits, func(e *edit) bool { return !e.matched })
@@ -178,6 +185,9 @@ func (x *Redaction) editPayload(c codec, payload []byte) ([]byte, error) {
 	edited, err := x.editJSON(text, t)
 	if err != nil {
 		return nil, err
+	}
+	if x.DropsRequired && c.format() == JSONSchema {
+		return edited, nil
 	}
 	encoded, err := c.encode(nil, edited, message)
 	if err == nil {

@@ -1,6 +1,7 @@
 package serde
 
 import (
+	"encoding/binary"
 	"fmt"
 	"slices"
 	"strings"
@@ -99,18 +100,18 @@ func (x *Redaction) editAvroField(t *avroType, members map[string]any, f avroFie
 	case end.drops && t.Kind == "map":
 		delete(members, f.tag)
 	default:
-		members[f.tag], err = end.avroReplacement(f)
+		members[f.tag], err = end.avroReplacement(f, x.DropsRequired)
 	}
 	return err
 }
 
 // avroReplacement returns the library's form of the new value of a field. It builds that once for each field.
-func (e *edit) avroReplacement(f avroField) (v any, err error) {
+func (e *edit) avroReplacement(f avroField, dropsRequired bool) (v any, err error) {
 	key := avroField{typ: f.typ, defaultValue: f.defaultValue}
 	if v, known := e.avroValues[key]; known {
 		return v, nil
 	}
-	encoded, err := e.encodeReplacement(f)
+	encoded, err := e.encodeReplacement(f, dropsRequired)
 	if err != nil {
 		return nil, err
 	}
@@ -129,11 +130,14 @@ func (e *edit) avroReplacement(f avroField) (v any, err error) {
 }
 
 // encodeReplacement encodes the new value of a field. A record has all its fields, so a dropped one is null, or else has its default.
-func (e *edit) encodeReplacement(f avroField) (encoded []byte, err error) {
+func (e *edit) encodeReplacement(f avroField, dropsRequired bool) (encoded []byte, err error) {
 	at := pathText(e.path)
 	if e.drops {
 		if encoded, err = f.typ.encode(nil, []byte("null"), at); err == nil {
 			return encoded, nil
+		}
+		if dropsRequired {
+			return f.typ.appendZero(nil, 0)
 		}
 		encoder := avroEncoder{stepsLeft: avroStepsFree}
 		if encoder.field(&f, absent) != nil {
@@ -147,4 +151,33 @@ func (e *edit) encodeReplacement(f avroField) (encoded []byte, err error) {
 		}
 	}
 	return nil, fmt.Errorf("the changed value does not fit its schema: %w", err)
+}
+
+// appendZero appends the encoding of a value that says nothing.
+func (t *avroType) appendZero(dst []byte, depth int) (_ []byte, err error) {
+	if depth > avroDepthMax || len(dst)+t.Size > inputMax {
+		return nil, errTooLarge
+	}
+	switch t.Kind {
+	case "null":
+		return dst, nil
+	case "float":
+		return append(dst, make([]byte, 4)...), nil
+	case "double":
+		return append(dst, make([]byte, 8)...), nil
+	case "fixed":
+		return append(dst, make([]byte, t.Size)...), nil
+	case "union":
+		if len(t.branches) == 0 {
+			return nil, errNotBySchema
+		}
+		i := max(slices.IndexFunc(t.branches, func(branch *avroType) bool { return branch.Kind == "null" }), 0)
+		return t.branches[i].appendZero(binary.AppendVarint(dst, int64(i)), depth+1)
+	case "record":
+		for i := 0; i < len(t.fields) && err == nil; i++ {
+			dst, err = t.fields[i].typ.appendZero(dst, depth+1)
+		}
+		return dst, err
+	}
+	return append(dst, 0), nil
 }

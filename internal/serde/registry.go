@@ -34,6 +34,9 @@ var (
 	errNoRegistry = errors.New("no schema registry is configured")
 	// errUnavailable marks a failure of the registry itself. The same lookup may succeed later.
 	errUnavailable = errors.New("the schema registry does not answer")
+	// errRefused marks an answer that says nothing about a schema, and errMissing one that says that it does not exist.
+	errRefused     = errors.New("the schema registry refuses")
+	errMissing     = errors.New("the schema registry has no")
 	errManyUnknown = errors.New("too many unknown schema ids were looked up just now")
 )
 
@@ -58,6 +61,8 @@ type codec interface {
 	encode(dst, text []byte, message string) ([]byte, error)
 	template(message string) ([]byte, error)
 	column(message string) (Column, error)
+	// typed returns a decoder for one goroutine.
+	typed() (typedDecoder, error)
 }
 
 // A loadedSchema is a compiled schema with its texts. The schema's own text is the last source, after those of its references.

@@ -62,11 +62,23 @@ func (r *Registry) summarize(ctx context.Context, s *SubjectSummary) error {
 
 // HasSubject reports whether the registry says that a subject has a version. r may be nil.
 func (r *Registry) HasSubject(ctx context.Context, subject string) bool {
-	if r.usable() != nil {
-		return false
+	exists, err := r.FindSubject(ctx, subject)
+	return err == nil && exists
+}
+
+// FindSubject is HasSubject, but fails unless the registry has said yes or no.
+func (r *Registry) FindSubject(ctx context.Context, subject string) (exists bool, _ error) {
+	if r == nil || r.unusable != nil {
+		return false, nil
 	}
+	ctx, cancel := context.WithTimeout(ctx, loadTimeout)
+	defer cancel()
 	versions, err := r.client.SubjectVersions(ctx, subject)
-	return err == nil && len(versions) > 0
+	err = registryError(err, fmt.Sprintf("subject %.100q", subject))
+	if errors.Is(err, errMissing) {
+		return false, nil
+	}
+	return len(versions) > 0, err
 }
 
 // pathSegment escapes a subject. The client would resolve "." and ".." as it does in the path of a file.

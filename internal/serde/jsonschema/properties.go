@@ -1,6 +1,8 @@
 package jsonschema
 
 import (
+	"slices"
+
 	"github.com/quire-log/quire/internal/serde/orderedjson"
 )
 
@@ -56,6 +58,64 @@ func (p Property) Members() (map[string]Property, error) {
 		}
 	}
 	return members, nil
+}
+
+// Names lists the Members in the order of the schema.
+func (p Property) Names() (names []string) {
+	seen := map[string]bool{}
+	for _, s := range p.schemas {
+		for _, name := range s.json.Get("properties").Names() {
+			if !seen[name] {
+				seen[name] = true
+				names = append(names, name)
+			}
+		}
+	}
+	return names
+}
+
+// Part describes the values under the keyword items or additionalProperties. It has no Types if the first items have schemas of their own.
+func (p Property) Part(keyword string) (Property, error) {
+	p.checker.mu.Lock()
+	defer p.checker.mu.Unlock()
+	part := Property{checker: p.checker}
+	for _, s := range p.schemas {
+		if s.json.Get("prefixItems") != nil || s.json.Get("patternProperties") != nil {
+			return Property{}, nil
+		}
+		if s.json.Get(keyword).Kind() == orderedjson.Object {
+			if err := part.add(s.member(keyword)); err != nil {
+				return Property{}, err
+			}
+		}
+	}
+	return part, nil
+}
+
+// Step returns the number of which a numeric value is a multiple, or "". Kafka Connect gives its decimals a scale instead.
+func (p Property) Step() string {
+	for _, s := range p.schemas {
+		if scale := s.json.Get("connect.parameters").Get("scale").Text(); scale != "" {
+			return "1e-" + scale
+		}
+		if step := s.json.Get("multipleOf"); step.Kind() == orderedjson.Number {
+			return step.Text()
+		}
+	}
+	return ""
+}
+
+// IsSame reports whether two properties have the same subschemas, whichever references lead to them.
+func (p Property) IsSame(other Property) bool {
+	defining := func(p Property) (all []*orderedjson.Value) {
+		for _, s := range p.schemas {
+			if slices.Contains(typesOf(s.json), "object") || slices.Contains(typesOf(s.json), "array") {
+				all = append(all, s.json)
+			}
+		}
+		return all
+	}
+	return slices.Equal(defining(p), defining(other))
 }
 
 // inPlace visits a subschema, and those that apply to the same value by a reference or a combination. It visits each once.
