@@ -21,7 +21,7 @@ type Object struct {
 // A Lister is a Store that can list its objects. Every store that Open returns is a Lister.
 type Lister interface {
 	Store
-	// List returns the objects whose keys begin with dir and a slash, in no order.
+	// List returns the objects whose keys begin with dir and a slash, in no order. If dir is empty, it returns all.
 	List(ctx context.Context, dir string) ([]Object, error)
 }
 
@@ -54,7 +54,7 @@ func (d *directory) List(ctx context.Context, dir string) ([]Object, error) {
 }
 
 func (b *bucket) List(ctx context.Context, dir string) (all []Object, err error) {
-	prefix := path.Join(b.prefix, dir) + "/"
+	prefix := strings.TrimPrefix(path.Join(b.prefix, dir)+"/", "/")
 	err = b.run(ctx, "listing", dir, func(ctx context.Context, progress func()) error {
 		for o := range b.client.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: prefix, Recursive: true}) {
 			if o.Err != nil {
@@ -62,7 +62,7 @@ func (b *bucket) List(ctx context.Context, dir string) (all []Object, err error)
 			}
 			progress()
 			if !strings.HasSuffix(o.Key, "/") {
-				all = append(all, Object{dir + "/" + strings.TrimPrefix(o.Key, prefix), o.Size, o.LastModified})
+				all = append(all, Object{strings.TrimPrefix(dir+"/", "/") + strings.TrimPrefix(o.Key, prefix), o.Size, o.LastModified})
 			}
 		}
 		return ctx.Err() // the listing ends silently with its context
