@@ -61,7 +61,7 @@ func (h *Backup) handle(ctx context.Context, req *wire.Request) wire.Response {
 }
 
 func (h *Backup) serve(ctx context.Context, req *wire.Request, resp *private.BackupResponse) error {
-	if routeacl.Needs(private.BackupKey, routeacl.Any).Check(req.Session(), routeacl.Subject{}) != nil {
+	if routeacl.Needs(private.BackupKey, routeacl.Any).Check(req.Session(), routeacl.Subject{}) != nil && !asksAsReader(req) {
 		return fmt.Errorf("%s needs Alter on the cluster for a backup, a restore or a mirror: %w",
 			req.Session().Principal, kerr.ClusterAuthorizationFailed)
 	}
@@ -113,6 +113,19 @@ func (h *Backup) serve(ctx context.Context, req *wire.Request, resp *private.Bac
 		return fmt.Errorf("unknown backup operation %.64q: %w", r.Op, kerr.InvalidRequest)
 	}
 	return nil
+}
+
+// asksAsReader reports whether a request is for the erase requests of a topic that its sender may read, and so may have copied.
+func asksAsReader(req *wire.Request) bool {
+	const bodyBytesMax = 1 << 10
+	if len(req.Body) > bodyBytesMax {
+		return false
+	}
+	var r private.BackupRequest
+	if _, err := r.Decode(req.Body); err != nil || r.Op != private.BackupErasures || r.Topic == "" {
+		return false
+	}
+	return routeacl.Needs(private.BackupKey, r.Op).Check(req.Session(), routeacl.Subject{Topic: r.Topic}) == nil
 }
 
 func (h *Backup) describe(img *metadata.Image, resp *private.BackupResponse) {

@@ -37,7 +37,9 @@ var sections = []struct {
 			"the node that serves the console forwards the request to that broker's inter-broker listener.\n" +
 			"The row `*` says what the forwarding node's own principal needs. The console's user needs only what the other rows say.\n" +
 			"[The console's API](console-api.md) describes the routes."},
-	{private.BackupKey, "Backup routes", "One permission covers all operations. The commands [need more](../how-to/backup.md)."},
+	{private.BackupKey, "Backup routes",
+		"The row `*` covers all operations, and the commands [need more](../how-to/backup.md).\n" +
+			"A reader of a topic may list its erase requests, so that it can erase the keys from its copy."},
 	{private.EraseKey, "Erase routes", "One permission covers all operations. Lists leave out the topics without it."},
 	{private.SchemaLeaderKey, "Schema registry routes", "The node that asks must use the inter-broker listener."},
 	{HTTPRecords, "Routes of the HTTP listener", "[Records over HTTP](../how-to/http.md) describes them."},

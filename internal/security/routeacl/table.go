@@ -160,6 +160,7 @@ var table = []Route{
 		byHandler("Describe and AlterConfigs on the subject's topic, or Read and Write on the topic _schemas")},
 
 	{private.BackupKey, Any, alterCluster},
+	{private.BackupKey, private.BackupErasures, on(acl.Topic, acl.Read)},
 	{private.EraseKey, Any, on(acl.Topic, acl.Delete)},
 
 	{private.SchemaLeaderKey, Any, Relay.andByHandler("The caller's permission on the subject")},
