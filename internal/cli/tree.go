@@ -27,6 +27,7 @@ import (
 	"github.com/quire-log/quire/internal/cli/schemas"
 	"github.com/quire-log/quire/internal/cli/serve"
 	"github.com/quire-log/quire/internal/cli/setup"
+	"github.com/quire-log/quire/internal/cli/table"
 	"github.com/quire-log/quire/internal/cli/topics"
 	"github.com/quire-log/quire/internal/cli/users"
 	"github.com/quire-log/quire/internal/cli/verify"
@@ -60,7 +61,7 @@ func sections() []section {
 		}},
 		{"Work with topics and records", []declaration{
 			{"topic", topicCommand}, {"produce", records.Produce}, {"consume", records.Consume}, {"copy", records.Copy},
-			{"group", groupCommand}, {"schema", schemas.Command}, {"erase", erase.Command},
+			{"group", groupCommand}, {"schema", schemas.Command}, {"erase", erase.Command}, {"table", table.Command},
 		}},
 		{"Connect and control access", []declaration{
 			{"profile", profiles.Command}, {"user", users.Command}, {"acl", acls.Command}, {"quota", quotas.Command},
@@ -156,6 +157,7 @@ var triedCommands = map[string]string{
 	"plan": "quire apply --dry-run", "diff": "quire apply --check",
 	"start": "quire serve", "login": "quire profile save", "security": "quire acl or quire user",
 	"registry": "quire schema", "schema-registry": "quire schema", "subjects": "quire schema list",
+	"tables": "quire table", "iceberg": "quire table", "parquet": "quire table",
 }
 
 const seeHelp = "quire help lists the commands.\n"

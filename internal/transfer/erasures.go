@@ -52,20 +52,20 @@ func (c *Cluster) ErasedBelow(ctx context.Context, l Log, r *erasedkeys.Request)
 	epoch, offset := int32(end.Epoch), int64(end.Offset)
 	switch {
 	case offset == 0 && epoch > 0 && !r.Copied: // the partition had no leader to tell its end
-		below, err := c.endOfEpoch(ctx, l, epoch-1)
+		below, err := c.EndOfEpoch(ctx, l, epoch-1)
 		return max(below, 0), err
 	case offset == 0 || epoch == l.Epoch:
 		return offset, nil
 	}
-	below, err := c.endOfEpoch(ctx, l, epoch) // the next leader may have replaced the last batches
+	below, err := c.EndOfEpoch(ctx, l, epoch) // the next leader may have replaced the last batches
 	if below < 0 {
 		return offset, err
 	}
 	return min(offset, below), err
 }
 
-// endOfEpoch returns the offset of the first batch of a later leader epoch. It is negative if the leader does not know it.
-func (c *Cluster) endOfEpoch(ctx context.Context, l Log, epoch int32) (int64, error) {
+// EndOfEpoch returns the offset of the first batch of a later leader epoch. It is negative if the leader does not know it.
+func (c *Cluster) EndOfEpoch(ctx context.Context, l Log, epoch int32) (int64, error) {
 	asked := kmsg.OffsetForLeaderEpochRequestTopicPartition{Partition: l.Partition, CurrentLeaderEpoch: l.Epoch, LeaderEpoch: epoch}
 	req := kmsg.NewPtrOffsetForLeaderEpochRequest()
 	req.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{

@@ -15,6 +15,7 @@ const unreachable = `Not reached by an erasure:
   Snapshots of disks, and blocks that the file system has freed.
   The disks of nodes that are no longer brokers. A decommissioned broker removes its replicas only if it runs.
   What consumers have copied, also into other topics. A running quire mirror erases the keys in its target.
+  Tables, until quire table run has applied the request. While it runs, it does so within a minute.
 `
 
 func printReport(out io.Writer, r *eraseclient.Report) {

@@ -46,6 +46,7 @@ func status(env command.Env) *cobra.Command {
 				printRequests(env, requests)
 			}
 			reports, err := c.reportAll(ctx, requests, v.connection.WaitEnd(ctx))
+			c.nameTables(ctx, reports)
 			return cmp.Or(printReports(env, reports, *asJSON), err, finished(reports...))
 		})
 	}

@@ -93,7 +93,7 @@ func (c *mirrorCommand) throttleFlag() func() (int64, error) {
 func (c *mirrorCommand) choiceFlag() func(topics []string) (mirror.Choice, error) {
 	excluded := c.Flags().StringArray("exclude-topic", nil, "leave out the topics that match this regular expression `PATTERN`")
 	return func(topics []string) (mirror.Choice, error) {
-		if err := splitPatterns(map[string]*[]string{"exclude-topic": excluded}); err != nil {
+		if err := command.SplitPatterns(map[string]*[]string{"exclude-topic": excluded}); err != nil {
 			return mirror.Choice{}, err
 		}
 		if err := (mirror.Selection{ExcludedTopics: *excluded}).Check(); err != nil {

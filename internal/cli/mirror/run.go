@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"math"
 	"os"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,9 +14,9 @@ import (
 	"github.com/quire-log/quire/internal/base/deadline"
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/cli/connect"
+	"github.com/quire-log/quire/internal/cli/scrape"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/mirror/copying"
-	"github.com/quire-log/quire/internal/security/auth"
 	"github.com/quire-log/quire/internal/transfer"
 )
 
@@ -66,11 +64,11 @@ func Run(env command.Env) *cobra.Command {
 		})
 	c.Flags().IntVar(&o.Replicas, "replication-factor", 0,
 		"replicas of new copies (default: the source's or the target's, if that is higher)")
-	metrics := defineMetricsFlags(c.Flags())
+	metrics := scrape.Define(c.Flags(), "target")
 	throttle := c.throttleFlag()
 	c.RunE = func(*cobra.Command, []string) (err error) {
 		o.BytesPerSecond, err = throttle()
-		if err := cmp.Or(c.needSource(), err, splitPatterns(patterns)); err != nil {
+		if err := cmp.Or(c.needSource(), err, command.SplitPatterns(patterns)); err != nil {
 			return err
 		}
 		if err := o.Check(); err != nil {
@@ -79,8 +77,7 @@ func Run(env command.Env) *cobra.Command {
 		if c.Flags().Changed("replication-factor") && (o.Replicas < 1 || o.Replicas > math.MaxInt16) {
 			return command.Usagef("--replication-factor must be from 1 to %d", math.MaxInt16)
 		}
-		scrapers, err := metrics.users(c.target)
-		if err != nil {
+		if err := metrics.Check(c.target); err != nil {
 			return err
 		}
 		o.Process = fmt.Sprint("process ", os.Getpid())
@@ -88,7 +85,7 @@ func Run(env command.Env) *cobra.Command {
 			o.Process += " on " + host
 		}
 		return c.connect(func(ctx context.Context, source, target *transfer.Cluster) error {
-			return c.run(ctx, source, target, o, metrics.address, scrapers)
+			return c.run(ctx, source, target, o, metrics)
 		})
 	}
 	return c.Command
@@ -121,39 +118,16 @@ func (c *mirrorCommand) showChoices(m *copying.Mirror) {
 	}
 }
 
-// splitPatterns splits the values of flags at their commas, unless they have a repetition such as {1,3}.
-func splitPatterns(flags map[string]*[]string) error {
-	for name, values := range flags {
-		var all []string
-		for _, value := range *values {
-			parts := command.SplitList(value)
-			if strings.Contains(value, "{") {
-				parts = []string{value}
-			}
-			if len(parts) == 0 || slices.Contains(parts, "") { // a script's empty variable must not widen the command
-				return command.Usagef("--%s is empty", name)
-			}
-			all = append(all, parts...)
-		}
-		*values = all
-	}
-	return nil
-}
-
-func (c *mirrorCommand) run(
-	ctx context.Context, source, target *transfer.Cluster, o copying.Options, metricsAddress string, scrapers *auth.Plain,
-) error {
+func (c *mirrorCommand) run(ctx context.Context, source, target *transfer.Cluster, o copying.Options, listener *scrape.Flags) error {
 	deadline.Suspend(ctx)
 	ctx, end := command.UntilInterrupted(ctx, c.env)
 	defer end()
 	metrics := &collector{}
-	if metricsAddress != "" {
-		stop, err := c.serveMetrics(metricsAddress, scrapers, metrics)
-		if err != nil {
-			return fmt.Errorf("--metrics-listener: %w", err)
-		}
-		defer stop()
+	stop, err := listener.Serve(c.env, metrics)
+	if err != nil {
+		return err
 	}
+	defer stop()
 	m, err := copying.Start(ctx, source, target, o)
 	if err != nil {
 		return err

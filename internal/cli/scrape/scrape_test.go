@@ -1,4 +1,4 @@
-package mirror
+package scrape
 
 import (
 	"net/http"
@@ -20,15 +20,15 @@ func TestWhoReadsTheMetrics(t *testing.T) {
 	const address = "bootstrap.servers=127.0.0.1:1\n"
 	open, secured, password := file(address), file(address+"security.protocol=SASL_SSL"), file("right\n")
 	for _, c := range []struct {
-		flags            metricsFlags
+		flags            Flags
 		target, password string
 		want             int
 	}{
-		{metricsFlags{}, open, "", http.StatusOK},
-		{metricsFlags{isPublic: true}, secured, "", http.StatusOK},
-		{metricsFlags{passwordFile: password}, secured, "right", http.StatusOK},
-		{metricsFlags{passwordFile: password}, secured, "wrong", http.StatusUnauthorized},
-		{metricsFlags{passwordFile: password}, open, "", http.StatusUnauthorized},
+		{Flags{}, open, "", http.StatusOK},
+		{Flags{isPublic: true}, secured, "", http.StatusOK},
+		{Flags{passwordFile: password}, secured, "right", http.StatusOK},
+		{Flags{passwordFile: password}, secured, "wrong", http.StatusUnauthorized},
+		{Flags{passwordFile: password}, open, "", http.StatusUnauthorized},
 	} {
 		c.flags.address = ":0"
 		users := must.Get(c.flags.users(connect.FromFile(c.target)))

@@ -46,6 +46,8 @@ type Record struct {
 	ProducerID int64 // -1 if it has none
 	Sequence   int32
 	Outcome    Outcome
+	// LeaderEpoch is that of its batch, or -1.
+	LeaderEpoch int32
 }
 
 // Scan visits all records of a span. It passes over those that are deleted meanwhile.
@@ -84,6 +86,11 @@ func (l *Reader) Read(ctx context.Context, s Span, visit func(Record) error) (ne
 	if err != nil {
 		return s.From, fmt.Errorf("reading offset %d of %s: %w", s.From, s.TopicPartition, err)
 	}
+	return Visit(got, decidedEnd, s, visit)
+}
+
+// Visit is Read for the response to a fetch. Its transactions are decided below decidedEnd.
+func Visit(got kmsg.FetchResponseTopicPartition, decidedEnd int64, s Span, visit func(Record) error) (next int64, _ error) {
 	transactions := newTransactions(got.AbortedTransactions, decidedEnd)
 	var reader record.Reader
 	next = s.From
@@ -109,8 +116,9 @@ func (l *Reader) Read(ctx context.Context, s Span, visit func(Record) error) (ne
 }
 
 func visitBatch(reader *record.Reader, e record.Entry, outcome Outcome, s Span, visit func(Record) error) error {
-	r := Record{Codec: e.Codec(), ProducerID: -1, Outcome: outcome}
+	r := Record{Codec: e.Codec(), ProducerID: -1, Outcome: outcome, LeaderEpoch: -1}
 	if e.Magic() >= 2 {
+		r.LeaderEpoch = int32(e.Batch().LeaderEpoch())
 		if r.ProducerID = e.Batch().ProducerID(); e.Batch().IsControl() {
 			return nil
 		}

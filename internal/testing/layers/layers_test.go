@@ -20,7 +20,7 @@ var subsystems = [][]string{
 	{"webconsole"},
 	{"api", "admin", "backup"},
 	{"httprecords"},
-	{"erase", "mirror"},
+	{"erase", "mirror", "tables"},
 	{"transfer", "writer"},
 	{"client", "schemaregistry"},
 	{"share", "serde", "hold"},
@@ -38,7 +38,7 @@ var subsystems = [][]string{
 
 // sharedByFamilies are the packages that the command families of a subsystem may import from it.
 var sharedByFamilies = map[string][]string{
-	"cli":        {"connect", "serverconfig"},
+	"cli":        {"connect", "scrape", "serverconfig"},
 	"kafkatools": {"javacompat", "release", "toolclient"},
 }
 
