@@ -120,7 +120,7 @@ test-clocks: ## the cluster simulation with steps of each node's wall clock; tak
 
 .PHONY: test-ordinary test-ordinary-all
 test-ordinary-all: export QUIRE_TEST_LONG = 1
-test-ordinary test-ordinary-all: $(if $(TESTED),,build) ## real processes in situations where nothing is broken; see docs/contributors/ordinary.md
+test-ordinary test-ordinary-all: $(if $(TESTED),,build) ## real processes in situations where nothing is broken; see internal/testing/ordinary/README.md
 	internal/testing/ordinary/install
 	@$(go_test) -count=1 -timeout 0 -v ./internal/testing/ordinary -run TestSituations -first $(FIRST) -seeds $(SEEDS) \
 		-tested '$(or $(TESTED),bin/quire)' -control '$(CONTROL)' -situation '$(SITUATION)' -skips '$(SKIPS)' \
@@ -142,7 +142,7 @@ test-wire-oracle: $(if $(TESTED),,build) ## the same random requests to a cluste
 .PHONY: test-kafka test-kafka-all
 SUITES ?= requests
 test-kafka-all: SUITES = all
-test-kafka test-kafka-all: $(if $(TESTED),,build) ## Apache Kafka's own tests; takes SUITES, TESTED and JOBS; see docs/contributors/kafka-tests.md
+test-kafka test-kafka-all: $(if $(TESTED),,build) ## Apache Kafka's own tests; takes SUITES, TESTED and JOBS; see clients/kafkatests/README.md
 	rm -rf bin/kafkatests
 	clients/kafkatests/run.py --quire '$(or $(TESTED),bin/quire)' $(if $(JOBS),--jobs $(JOBS)) \
 		$(if $(findstring sandboxes,$(SKIPS)),--may-skip) $(foreach name,$(SUITES),'$(name)')

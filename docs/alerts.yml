@@ -1,12 +1,13 @@
 # Prometheus alert rules for Quire. Scrape every node, with one job per cluster. Each runbook_url is a path in Quire's source tree.
 # A target counts as a Quire node if its job's name contains "quire", or if it has served Quire's metrics in the last week.
 # Give quire mirror run the job of the cluster that it writes to, and the label component="mirror", so that it does not count as a node.
+# Give quire table run the label component="tables".
 groups:
   - name: quire
     rules:
       - alert: QuireNodeDown
         expr: |
-          (up{job=~".*quire.*", component!="mirror"} == 0 or (up == 0 and on (job, instance) present_over_time(quire_active_controller[7d])))
+          (up{job=~".*quire.*", component!~"mirror|tables"} == 0 or (up == 0 and on (job, instance) present_over_time(quire_active_controller[7d])))
           and on (job) quire_active_controller
         for: 2m
         labels: {severity: critical}
@@ -16,7 +17,7 @@ groups:
           runbook_url: docs/how-to/troubleshoot.md#a-node-is-down
       - alert: QuireClusterDown
         expr: |
-          (group by (job) (up{job=~".*quire.*", component!="mirror"}) or group by (job) (present_over_time(quire_active_controller[7d])))
+          (group by (job) (up{job=~".*quire.*", component!~"mirror|tables"}) or group by (job) (present_over_time(quire_active_controller[7d])))
           unless group by (job) (quire_active_controller)
         for: 1m
         labels: {severity: critical}
@@ -257,6 +258,14 @@ groups:
           summary: The last backup of {{ $labels.job }} is too old, or a restore is not complete
           description: Run quire backup create, and check its schedule. quire doctor names the topics of an unfinished restore.
           runbook_url: docs/how-to/backup.md#make-backups
+      - alert: QuireTableBehind
+        expr: max by (job, topic) (quire_table_lag_seconds) > 600 or max by (job) (up{component="tables"}) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The tables {{ with $labels.topic }}of topic {{ . }} {{ end }}in {{ $labels.job }} are not current
+          description: The output of quire table run says why. While a table fails, it may also keep erased keys.
+          runbook_url: docs/how-to/tables.md#when-a-table-stops
       - alert: QuireMirrorDown
         # Only brokers count, because separate controllers may have a job of their own.
         expr: max by (job) (quire_mirrored_topics and quire_leader_partitions > 0) unless on (job) quire_mirror_copied_bytes_total

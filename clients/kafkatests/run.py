@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs Apache Kafka's own integration tests against Quire. See docs/contributors/kafka-tests.md."""
+"""Runs Apache Kafka's own integration tests against Quire. See clients/kafkatests/README.md."""
 
 import argparse
 import os

@@ -46,7 +46,7 @@
 // How much a run reads for I5 depends on the source. If the revision is the same, it reads nothing. If the revision has changed, or a
 // Quire broker gives none, it compares the batches up to the first difference. On Kafka, or a Quire that cannot pause, it compares only
 // the last extent if no gap follows that extent, and otherwise all batches. Before Kafka 2.8 topics have no ids, so a run recognises a
-// recreated topic by the last batch that it copied. docs/reference/backups.md has the behaviour that users see.
+// recreated topic by the last batch that it copied. docs/how-to/backup.md has the behaviour that users see.
 package backup
 
 import "github.com/quire-log/quire/internal/transfer"

@@ -18,5 +18,5 @@
 // Partition 0 of the progress topic has JSON objects with "format":1, whose fields and map keys replace those of earlier ones: the topics'
 // ids, the positions in the source, and counts. Partition 1 has one record for each transaction, with four unsigned varints for each
 // copied record: source partition, source offset, target partition, target offset. An offset is stored as the difference from the one
-// before in that partition and record. docs/reference/repartitioning.md has the behaviour that users see.
+// before in that partition and record. docs/how-to/repartition.md has the behaviour that users see.
 package repartition

@@ -284,6 +284,7 @@ func prepare(t *testing.T, dir string) (controller int) {
 		"acl add deleted --producer --topic deleted",
 		"quota set --user deleted --produce 1MiB --yes",
 		"backup create file://" + dir + "/backup --topic orders",
+		"table run " + dir + "/tables --topics orders --keep 1d --once",
 		"cluster status --wait",
 	} {
 		run(line + at)

@@ -98,6 +98,9 @@ var rows = []row{
 	{command: "backup create", args: "file://$DIR/new --topic orders", bound: steps},
 	{command: "backup restore", args: "file://$DIR/backup --topic orders=restored --no-groups --yes", bound: steps},
 	{command: "backup verify", args: "file://$DIR/backup --against-cluster", bound: steps},
+	{command: "table run", args: "$DIR/new-tables --topics orders --keep 1d --once", bound: steps},
+	{command: "table status", args: "$DIR/tables", bound: steps},
+	{command: "table verify", args: "$DIR/tables", bound: steps},
 	// The simulated clock is in the year 2000, which is a problem to doctor.
 	{command: "doctor", bound: steps, answer: "the quorum has a leader"},
 	{command: "explain retention", args: "orders --wait", bound: waits},

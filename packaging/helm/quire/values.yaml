@@ -87,6 +87,14 @@ mirror:
   extraArgs: [] # more flags of quire mirror run, such as --no-security
   resources: {}
 
+tables:
+  url: "" # keeps Iceberg tables of topics: such as s3://bucket/tables?region=eu-west-1, or file:///tables with claim
+  claim: "" # a PersistentVolumeClaim to mount at /tables
+  topics: [] # regular expressions for whole names
+  keep: "" # how long rows stay, such as 30d or forever; needed
+  extraArgs: [] # more flags of quire table run, such as --drop=email
+  resources: {}
+
 console:
   service: false # false: only kubectl port-forward reaches it
   allowedHosts: []

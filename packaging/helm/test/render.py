@@ -14,6 +14,7 @@ from typing import Any
 CHART = Path(__file__).resolve().parents[1] / "quire"
 SECURE = {"tls": {"secret": "tls"}, "users": {"secret": "users"}}
 REGISTRY = {"schemaRegistry": {"enabled": True}}
+TABLES = {"url": "s3://lake/kafka?region=eu-west-1", "topics": ["orders.*", "$(NODE_IP)"], "keep": "30d"}
 MIRROR = {"from": "kafka-0:9092,kafka-1:9092"}
 
 # Values, and some settings of some pods.
@@ -67,6 +68,8 @@ BAD = [
     ({"backup": {"url": "https://bucket"}}, "url"),
     ({"backup": {"url": "file:///backups"}}, "backup.claim"),
     ({"backup": {"schedule": "daily"}}, "schedule"),
+    ({"tables": {**TABLES, "keep": ""}}, "tables.keep"),
+    ({"tables": {**TABLES, "topics": []}}, "tables.topics"),
     ({"mirror": {"from": "kafka"}}, "from"),
     ({"mirror": {**MIRROR, "topics": [""]}}, "topics"),
     ({"mirror": {**MIRROR, "groups": [1e6]}}, "groups"),
@@ -271,6 +274,20 @@ def check_mirror(quire: str, root: Path) -> None:
     assert arguments(documents(earlier, {"mirror": MIRROR})) == least
 
 
+def check_tables(quire: str) -> None:
+    found = documents(CHART, {**SECURE, "serviceMonitor": {"enabled": True}, "tables": {**TABLES, "claim": "lake"}})
+    deployment = found["Deployment", "shop-tables"]
+    arguments = json.loads(re.search("args: (.*)", deployment)[1])
+    assert arguments == [TABLES["url"], "--keep=30d", "--metrics-listener=:9645", "--metrics-password-file=/etc/quire/metrics/token",
+                         "--topics=orders.*", "--topics=$$(NODE_IP)"], arguments
+    usage = run(quire, "table", "run", "--help").split()
+    assert all(argument.split("=")[0] in usage for argument in arguments[1:]), usage
+    for text in 'claimName: "lake"', '"mountPath":"/tmp"', 'secretName: "shop-tables-metrics"':
+        assert text in deployment, text
+    assert ("Secret", "shop-tables-metrics") in found and "port: tables-metrics" in found["ServiceMonitor", "shop"]
+    assert not any("tables" in name for _, name in documents(CHART, SECURE))
+
+
 def check_dependency(parent: Path) -> None:
     """A parent chart has the chart three times, with conditions, a tag and aliases."""
     shutil.copytree(CHART, parent / "charts/quire")
@@ -322,6 +339,7 @@ def main():
         check_dependency(root / "parent")
         check_lookups(root)
         check_mirror(sys.argv[1], root)
+        check_tables(sys.argv[1])
         check_renewal(sys.argv[1], root)
     check_without_helm()
     check_registry()

@@ -149,6 +149,20 @@ tests:
           - {labels: '{alertname="QuireMirrorNeedsAttention", topic="opening"}', value: 1}
           - {labels: '{alertname="QuireMirrorNeedsAttention"}', value: 1}
 
+  - name: tables that are behind, or whose command is down
+    interval: 1m
+    input_series:
+      - {series: 'quire_active_controller{job="quire", instance="a"}', values: 1+0x20}
+      - {series: 'up{job="quire", instance="t", component="tables"}', values: 0+0x20}
+      - {series: 'quire_table_lag_seconds{job="quire", instance="u", topic="stopped"}', values: 0+60x20}
+      - {series: 'quire_table_lag_seconds{job="quire", instance="u", topic="quiet"}', values: 30+0x20}
+    promql_expr_test:
+      - expr: count by (alertname, topic) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="QuireTableBehind", topic="stopped"}', value: 1}
+          - {labels: '{alertname="QuireTableBehind"}', value: 1}
+
   - name: maintenance is not critical
     interval: 1m
     input_series:

@@ -148,7 +148,7 @@ function Erase(topic) {
     card('Erase requests', loaded(list, ({ erasures }) => [
       report.status, report.result && reportView(report.result),
       table('Erase requests', erasures, [['Request', (e) => code(e.id)], ['Made', (e) => time(e.time)], ['Keys', (e) => count(e.keys), 'num']], { none: 'No key was erased from this topic.', paged: true }),
-      erasures.length > 0 && html`<footer>${muted('An erasure does not reach backups, snapshots of disks, or what consumers have copied.')}</footer>`,
+      erasures.length > 0 && html`<footer>${muted('An erasure does not reach backups, snapshots of disks, or what consumers have copied. A table loses the keys when quire table run applies the request.')}</footer>`,
     ]), Boolean(list.data?.erasures.length) && button('Scan every copy', scan)),
   ];
 }

@@ -1,8 +1,12 @@
 {{- /* With TLS, the metrics need a login. A password that the chart drew would change with each helm template, as in Argo CD.
-       So Kubernetes draws it, as the token of an account that has no rights. The mirror's is another, because it travels without TLS. */}}
+       So Kubernetes draws it, as the token of an account that has no rights. The mirror and the tables have others, which travel without TLS. */}}
 {{- $name := include "quire.name" . }}
 {{- $account := print $name "-metrics" }}
-{{- $mirrorSecret := print $name "-mirror-metrics" }}
+{{- $components := compact (list (and (.Values.mirror).from "mirror") (and (.Values.tables).url "tables")) }}
+{{- $secrets := list $account }}
+{{- range $components }}
+{{- $secrets = append $secrets (printf "%s-%s-metrics" $name .) }}
+{{- end }}
 {{- if .Values.tls.secret }}
 ---
 apiVersion: v1
@@ -10,7 +14,7 @@ kind: ServiceAccount
 metadata:
   {{- include "quire.metadata" (list . $account) | nindent 2 }}
 automountServiceAccountToken: false
-{{- range ternary (list $account) (list $account $mirrorSecret) (empty (.Values.mirror).from) }}
+{{- range $secrets }}
 ---
 apiVersion: v1
 kind: Secret
@@ -45,16 +49,16 @@ spec:
         serverName: {{ printf "%s-0.%s.%s" $name $name (include "quire.domain" $) | quote }} # all nodes share the certificate
       basicAuth: {{ include "quire.basicAuth" $account }}
       {{- end }}
-    {{- if (.Values.mirror).from }}
-    - port: mirror-metrics
+    {{- range $components }}
+    - port: {{ . }}-metrics
       path: /metrics
-      interval: {{ .Values.serviceMonitor.interval }}
-      {{- if .Values.tls.secret }}
-      basicAuth: {{ include "quire.basicAuth" $mirrorSecret }}
+      interval: {{ $.Values.serviceMonitor.interval }}
+      {{- if $.Values.tls.secret }}
+      basicAuth: {{ include "quire.basicAuth" (printf "%s-%s-metrics" $name .) }}
       {{- end }}
-      relabelings: # docs/alerts.yml looks for the mirror in the brokers' job, and tells it from a node by its component
+      relabelings: # docs/alerts.yml looks for it in the brokers' job, and tells it from a node by its component
         - {action: replace, targetLabel: job, replacement: {{ quote $name }}}
-        - {action: replace, targetLabel: component, replacement: mirror}
+        - {action: replace, targetLabel: component, replacement: {{ . }}}
     {{- end }}
 {{- end }}
 
