@@ -24,17 +24,11 @@ type Consumer struct {
 	abort    context.CancelFunc // ends all requests, also those that franz-go sends by itself
 	reset    kgo.Offset
 	assigned map[string][]int32 // by manual assignment; empty for a subscription
-	limits   *fetchLimits       // nil in a share group
 }
 
 // NewConsumer creates a consumer with bounded memory. more says what it reads.
 func (config *ConsumerConfig) NewConsumer(more ...kgo.Opt) (*Consumer, error) {
-	budget := new(fetchBudget)
-	c, err := config.open(append(budget.options(), more...))
-	if err == nil {
-		c.limits = &budget.limits
-	}
-	return c, err
+	return config.open(append(FetchBudgetOptions(), more...))
 }
 
 // NewShareConsumer creates a member of a share group. The record limit bounds its memory: it cannot put off an acquired batch.
@@ -59,10 +53,7 @@ func (config *ConsumerConfig) open(more []kgo.Opt) (*Consumer, error) {
 // PollRecords is franz-go's. The result may hold retriable errors, which callers ignore.
 func (c *Consumer) PollRecords(ctx context.Context, most int) kgo.Fetches {
 	fetches := c.Client.PollRecords(ctx, most)
-	if c.limits != nil {
-		c.UpdateFetchMaxBytes(c.limits.notePoll(fetches))
-	}
-	for _, p := range polledPartitions(fetches) {
+	for p := range polledPartitions(fetches) {
 		if p.Err = WithoutAdvice(p.Err); errors.Is(p.Err, ErrOverBudget) {
 			p.Err = nil
 		}
@@ -80,13 +71,13 @@ func (c *Consumer) PollRecords(ctx context.Context, most int) kgo.Fetches {
 	return fetches
 }
 
-// polledPartitions yields each partition of a poll with its topic, so that the caller can change it.
-func polledPartitions(fetches kgo.Fetches) iter.Seq2[string, *kgo.FetchPartition] {
-	return func(yield func(string, *kgo.FetchPartition) bool) {
+// polledPartitions yields each partition of a poll, so that the caller can change it.
+func polledPartitions(fetches kgo.Fetches) iter.Seq[*kgo.FetchPartition] {
+	return func(yield func(*kgo.FetchPartition) bool) {
 		for _, f := range fetches {
 			for _, t := range f.Topics {
 				for i := range t.Partitions {
-					if !yield(t.Topic, &t.Partitions[i]) {
+					if !yield(&t.Partitions[i]) {
 						return
 					}
 				}
@@ -97,7 +88,7 @@ func polledPartitions(fetches kgo.Fetches) iter.Seq2[string, *kgo.FetchPartition
 
 // WithoutAdvice removes from the error of a batch that does not decode what franz-go tells programmers to do about it.
 func WithoutAdvice(err error) error {
-	if isFragment(err) {
+	if err != nil && strings.Contains(err.Error(), "the response has only a part of the batch") { // franz-go has no error value for it
 		return errors.New("the broker sends only a part of the batch, which may be damaged")
 	}
 	if cause := errors.Unwrap(err); cause != nil && strings.HasSuffix(err.Error(), "use SetOffsets to move past it") {

@@ -1,6 +1,8 @@
 package node
 
 import (
+	"errors"
+	"io"
 	"math/rand/v2"
 	"os"
 	"strings"
@@ -111,7 +113,7 @@ func TestASessionSendsNoFragmentAloneAndStarvesNoPartition(t *testing.T) {
 				resp := r.ask(req).(*kmsg.FetchResponse)
 				session = resp.SessionID
 				for _, p := range resp.Topics[0].Partitions {
-					if record.IsFragment(p.RecordBatches) {
+					if _, err := record.FirstEntry(p.RecordBatches); len(p.RecordBatches) > 0 && errors.Is(err, io.ErrUnexpectedEOF) {
 						t.Fatalf("v%d, round %d: partition %d got only a fragment", version, round, p.Partition)
 					}
 					if first, err := record.FirstEntry(p.RecordBatches); err == nil {

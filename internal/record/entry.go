@@ -2,7 +2,6 @@ package record
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"hash/crc32"
 	"io"
@@ -24,12 +23,6 @@ const (
 	messageAttr = magicOffset + 1
 	messageTime = messageAttr + 1
 )
-
-// IsFragment reports whether src is the beginning of an entry, and not all of it.
-func IsFragment(src []byte) bool {
-	_, err := FirstEntry(src)
-	return len(src) > 0 && errors.Is(err, io.ErrUnexpectedEOF)
-}
 
 // FirstEntry returns the entry at the start of src. Its errors are those of FirstBatch.
 func FirstEntry(src []byte) (Entry, error) {

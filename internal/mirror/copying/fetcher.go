@@ -129,10 +129,7 @@ func (f *fetcher) fetch(ctx context.Context) error {
 			f.size = f.window.nextSize(len(f.fetchers), size, took)
 		})
 	}
-	if err := f.pace(ctx, resp, size); err != nil {
-		return err
-	}
-	return f.fetchWhole(ctx, resp)
+	return f.pace(ctx, resp, size)
 }
 
 // send returns a response that is valid until the next call. keeps I2
