@@ -108,14 +108,8 @@ const (
 	GroupsClaimFeature Feature = "quire.groups.claim.version"
 )
 
-// The features that each role announces. Only 0.6.0 reads those that have no constant.
+// The features that each role announces.
 var (
-	ControllerFeatures = []Feature{
-		RulesFeature, "quire.balancer.version", "quire.election.version", "quire.last.isr.version", "quire.health.version",
-		"quire.fitness.version",
-	}
-	BrokerFeatures = append([]Feature{
-		PingFeature, "quire.restore.version", "quire.retention.version", "quire.erase.version", "quire.validation.version",
-		"quire.mirror.version", GroupsFeature, CallsFeature,
-	}, ControllerFeatures...)
+	ControllerFeatures = []Feature{RulesFeature}
+	BrokerFeatures     = []Feature{PingFeature, RulesFeature, GroupsFeature, CallsFeature}
 )
