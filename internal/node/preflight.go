@@ -45,11 +45,10 @@ func (d *formattedDirs) preflight(ctx context.Context, metadataDir string) error
 		return nil // OpenManager refuses it, with advice
 	}
 	controllers := d.cfg.otherControllers(contents.Voters)
-	reached, err := quorum.Survey(ctx, d.controllerDialer, controllers, d.clusterID, d.cfg.isController())
-	if err != nil {
+	if err := quorum.Survey(ctx, d.controllerDialer, controllers, d.clusterID, d.cfg.isController()); err != nil {
 		return err
 	}
-	return d.refuseOlderNodes(ctx, contents, reached)
+	return d.refuseOlderBrokers(ctx, contents.Image)
 }
 
 // An Inspection is what a start would find in a node's log directories.

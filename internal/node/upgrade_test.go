@@ -46,7 +46,7 @@ func TestOnlyABrokerOfAnOlderReleaseStopsTheStart(t *testing.T) {
 		"0.7.0": http.StatusNotFound, "0.8.0": http.StatusOK, "Kafka": 0,
 		"one that denies requests": http.StatusForbidden, "one that is starting": http.StatusServiceUnavailable,
 	} {
-		err := (&formattedDirs{}).checkRelease(t.Context(), &peer.Dialer{}, fakeBroker(t, status))
+		err := checkRelease(t.Context(), &peer.Dialer{}, fakeBroker(t, status))
 		if refused := err != nil; refused != (broker == "0.7.0") {
 			t.Errorf("beside %s, the check ends with %v", broker, err)
 		}

@@ -29,13 +29,11 @@ func foreignCluster(address, clusterID string) error {
 
 // Survey asks the controllers at addresses whether a node of clusterID can join them. It fails if most belong to another
 // cluster, or if the node is a controller and one of them runs Kafka. Controllers that do not answer are ignored.
-// It returns the address of one that has accepted the node, if any.
-func Survey(ctx context.Context, d *peer.Dialer, addresses []string, clusterID string, controller bool) (reached string, _ error) {
+func Survey(ctx context.Context, d *peer.Dialer, addresses []string, clusterID string, controller bool) error {
 	ctx, cancel := context.WithTimeout(ctx, d.Timeout())
 	defer cancel()
 	problems := make([]error, len(addresses))
 	var asking sync.WaitGroup
-	var first sync.Once
 	for i, address := range addresses {
 		asking.Go(func() {
 			conn, err := d.Connect(ctx, address)
@@ -58,7 +56,6 @@ func Survey(ctx context.Context, d *peer.Dialer, addresses []string, clusterID s
 			case controller && conn.Serves(kmsg.Vote):
 				problems[i] = kafkaVoter(address)
 			case err == nil:
-				first.Do(func() { reached = address })
 				cancel() // so that a silent host does not delay the start
 			}
 		})
@@ -67,8 +64,8 @@ func Survey(ctx context.Context, d *peer.Dialer, addresses []string, clusterID s
 	problems = slices.DeleteFunc(problems, func(err error) bool { return err == nil })
 	for _, err := range problems {
 		if errors.Is(err, ErrKafkaVoter) || len(problems) > len(addresses)/2 {
-			return "", err
+			return err
 		}
 	}
-	return reached, nil
+	return nil
 }

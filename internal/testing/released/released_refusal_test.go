@@ -6,48 +6,46 @@ import (
 	"io/fs"
 	"log/slog"
 	"maps"
-	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/memnet"
+	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/cluster/metalog"
 	"github.com/quire-log/quire/internal/node"
 	"github.com/quire-log/quire/internal/private"
+	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/testing/golden"
 	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/wire"
+	"github.com/quire-log/quire/internal/wire/peer"
 )
 
-// fakeController answers ApiVersions, Fetch and the private keys. Like every release, it closes the connection on any other request.
-func (t releasedTest) fakeController(fetchError int16, privateKeys ...int16) (address string) {
+// fakeBroker answers admin queries with a status.
+func (t releasedTest) fakeBroker(network *memnet.Network, address string, status int) {
 	apis := []wire.API{
 		{Key: kmsg.ApiVersions.Int16(), Handle: func(context.Context, *wire.Request) wire.Response {
 			return wire.Reply(&kmsg.ApiVersionsResponse{ApiKeys: []kmsg.ApiVersionsResponseApiKey{
-				{ApiKey: kmsg.ApiVersions.Int16()}, {ApiKey: kmsg.Fetch.Int16(), MaxVersion: 17},
+				{ApiKey: kmsg.ApiVersions.Int16()}, {ApiKey: kmsg.Metadata.Int16()},
 			}})
 		}},
-		{Key: kmsg.Fetch.Int16(), Max: 17, Handle: func(context.Context, *wire.Request) wire.Response {
-			return wire.Reply(&kmsg.FetchResponse{Version: 17, ErrorCode: fetchError})
+		{Key: private.AdminKey, Handle: func(context.Context, *wire.Request) wire.Response {
+			return wire.Reply(private.AdminResponse(status, nil))
 		}},
 	}
-	for _, key := range privateKeys {
-		apis = append(apis, wire.API{Key: key, Handle: func(context.Context, *wire.Request) wire.Response {
-			return wire.Reply(&private.Message{APIKey: key})
-		}})
-	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := network.Listen("tcp", address)
 	t.must(err)
 	server, served := wire.NewServer(apis, wire.Limits{RequestBytesMax: 1 << 20}, slog.New(slog.DiscardHandler)), make(chan error)
-	go func() { served <- server.Serve(wire.Listener{Name: "CONTROLLER", Listener: l}) }()
+	go func() { served <- server.Serve(wire.Listener{Name: "PLAINTEXT", Listener: l}) }()
 	t.Cleanup(func() {
 		t.must(server.Shutdown(context.Background()))
 		t.must(<-served)
 	})
-	return l.Addr().String()
 }
 
 // contents returns the files below dir, apart from its lock.
@@ -66,23 +64,27 @@ func (t releasedTest) contents(dir string) map[string]string {
 
 func TestANodeStartsOnlyOnceOlderReleasesHaveStopped(t *testing.T) {
 	for name, c := range map[string]struct {
-		fetchError  int16
-		privateKeys []int16
-		refused     bool
+		status  int
+		refused bool
 	}{
-		"beside 0.5.0":                    {refused: true},
-		"beside an upgraded controller":   {privateKeys: []int16{private.LimitsKey}},
-		"beside one that denies requests": {fetchError: kerr.ClusterAuthorizationFailed.Code},
+		"beside 0.7.0":                    {status: http.StatusNotFound, refused: true},
+		"beside an upgraded broker":       {status: http.StatusOK},
+		"beside one that denies requests": {status: http.StatusForbidden},
 	} {
 		t.Run(name, func(test *testing.T) {
 			t := newReleasedTest(test)
-			dir := filepath.Join(unpack(test, golden.Root(t, "testdata", "released", "quire-0.5.0.zip")), "cluster", "1")
-			other, before := t.fakeController(c.fetchError, c.privateKeys...), t.contents(dir)
+			dir := filepath.Join(unpack(test, golden.Root(t, "testdata", "released", "quire-0.7.0.zip")), "cluster", "1")
+			stored, err := metalog.Inspect(vfs.OS(), filepath.Join(dir, storage.MetadataPartition.String()), true)
+			t.must(err)
+			endpoint, network := stored.Image.Broker(2).Endpoints[0], new(memnet.Network)
+			other, before := peer.Address(endpoint.Host, endpoint.Port), t.contents(dir)
+			t.fakeBroker(network, other, c.status)
 			ctx, joining := context.WithCancel(t.ctx)
 			defer joining()
-			_, err := node.Start(guardtest.Watch(ctx, t), node.Options{Joining: joining, Properties: map[string]string{
+			hooks := node.TestHooks{Network: network}
+			_, err = node.Start(guardtest.Watch(ctx, t), node.Options{Joining: joining, Hooks: hooks, Properties: map[string]string{
 				"node.id": "1", "process.roles": "broker", "log.dirs": dir, "listeners": "PLAINTEXT://127.0.0.1:0", "admin.listener": "",
-				"controller.listener.names": "CONTROLLER", "controller.quorum.voters": "2@" + other, "disk.reserve.bytes": "0",
+				"controller.listener.names": "CONTROLLER", "controller.quorum.voters": "2@127.0.0.1:9093", "disk.reserve.bytes": "0",
 			}})
 			switch {
 			case !c.refused && !errors.Is(err, context.Canceled):
