@@ -23,9 +23,8 @@ const (
 	attemptsMax = 8
 )
 
-// attemptPrefix begins the names of the attempts' cookies, at all nodes of a cluster. It is also the whole name of a copy of the
-// newest attempt, which is the only one that a node of 0.7.0 reads or writes.
-func (s *handler) attemptPrefix() string { return s.sessionCookie(rest.BySignOn) + "-attempt" }
+// attemptPrefix begins the names of the attempts' cookies, at all nodes of a cluster.
+func (s *handler) attemptPrefix() string { return s.sessionCookie(rest.BySignOn) + "-attempt-" }
 
 // cookiesBeginning returns the oldest first, as browsers send them.
 func cookiesBeginning(r *http.Request, prefix string) []*http.Cookie {
@@ -33,24 +32,23 @@ func cookiesBeginning(r *http.Request, prefix string) []*http.Cookie {
 }
 
 func (s *handler) keepAttempt(w http.ResponseWriter, r *http.Request, a oauth.Attempt) {
-	earlier := cookiesBeginning(r, s.attemptPrefix()+"-")
+	earlier := cookiesBeginning(r, s.attemptPrefix())
 	for _, c := range earlier[:max(0, len(earlier)+1-attemptsMax)] {
 		setCookie(w, r, c.Name, "", deleteCookie)
 	}
 	secrets := a.State + "." + a.Nonce + "." + a.Verifier
-	setCookie(w, r, s.attemptPrefix()+"-"+a.State, secrets+"."+strconv.FormatBool(a.Online), attemptSeconds)
-	setCookie(w, r, s.attemptPrefix(), secrets, attemptSeconds)
+	setCookie(w, r, s.attemptPrefix()+a.State, secrets+"."+strconv.FormatBool(a.Online), attemptSeconds)
 }
 
 // takeAttempt removes the attempt with a state from the browser. It returns the zero value if there is none.
-func (s *handler) takeAttempt(w http.ResponseWriter, r *http.Request, state string) (a oauth.Attempt) {
+func (s *handler) takeAttempt(w http.ResponseWriter, r *http.Request, state string) oauth.Attempt {
 	for _, c := range cookiesBeginning(r, s.attemptPrefix()) {
-		if parts := strings.Split(c.Value, "."); len(parts) >= 3 && parts[0] == state {
+		if parts := strings.Split(c.Value, "."); len(parts) == 4 && parts[0] == state {
 			setCookie(w, r, c.Name, "", deleteCookie)
-			a = oauth.Attempt{State: state, Nonce: parts[1], Verifier: parts[2], Online: a.Online || slices.Contains(parts[3:], "true")}
+			return oauth.Attempt{State: state, Nonce: parts[1], Verifier: parts[2], Online: parts[3] == "true"}
 		}
 	}
-	return a
+	return oauth.Attempt{}
 }
 
 func (s *handler) serveSignOn(w http.ResponseWriter, r *http.Request) error {

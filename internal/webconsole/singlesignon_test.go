@@ -7,7 +7,6 @@ import (
 	"net/http/cookiejar"
 	"net/http/httptest"
 	"net/url"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -80,20 +79,6 @@ func TestSingleSignOnGivesNobodyTheNameOfALocalUser(t *testing.T) {
 	c.want(comeBack(c.toProvider(beginSignOn), ""), 401, "has the name of a local user")
 }
 
-// Behind a proxy, a login may begin at a node of one version and end at a node of another.
-func TestALoginInProgressHasTheCookieOfVersion070(t *testing.T) {
-	_, c := startWithSignOn(t)
-	c.toProvider(beginSignOn)
-	login := c.toProvider(beginSignOn)
-	cookies := c.client.Jar.Cookies(must.Get(url.Parse(c.url + rest.Prefix)))
-	i := slices.IndexFunc(cookies, func(cookie *http.Cookie) bool { return strings.HasSuffix(cookie.Name, "-attempt") })
-	if i < 0 || strings.Count(cookies[i].Value, ".") != 2 || !strings.HasPrefix(cookies[i].Value, login.Get("state")+".") {
-		t.Fatalf("the cookies are %v", cookies)
-	}
-	c.client = &http.Client{}
-	c.with("Origin", c.url, "Cookie", cookies[i].String()).want(comeBack(login, ""), 200, "")
-}
-
 func TestALoginIsRepeatedOnceWithoutOfflineAccess(t *testing.T) {
 	_, c := startWithSignOn(t, quiretest.With("sasl.oauthbearer.groups.claim.name", "groups"))
 	const refused = "&error=invalid_scope"
@@ -113,7 +98,7 @@ func TestASessionIsSharedOnlyUnderTheSameRules(t *testing.T) {
 		_, token, _ := strings.Cut(c.client.Jar.Cookies(must.Get(url.Parse(c.url + rest.Prefix)))[0].Value, ".")
 		conn := must.Get((&peer.Dialer{SASL: loginOf("root")}).Connect(t.Context(), n.Addr()))
 		t.Cleanup(conn.Close)
-		query := must.Get(json.Marshal(rest.Request{Method: http.MethodGet, URL: "session", Body: []byte(token)})) // as 0.7.0 asks
+		query := must.Get(json.Marshal(rest.Request{Method: http.MethodGet, URL: "session", Body: []byte(token)})) // as 0.8.0 asks
 		body, _, err := private.ReadAdminResponse(conn.Request(t.Context(), &private.Message{APIKey: private.ConsoleKey, Body: query}))
 		if err != nil || string(body) != want {
 			t.Errorf("with the prefix %q: got %s and %v, want %s", prefix, body, err, want)

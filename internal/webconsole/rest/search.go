@@ -82,8 +82,6 @@ type run struct {
 	// Undecoded says why the filter could not test a record.
 	Undecoded string
 	Survey    serde.FieldSurvey `json:",omitzero"`
-	// SearchedText confirms the parameter text. Only 0.6.0 reads it.
-	SearchedText bool `json:",omitzero"`
 	// MatchedKey confirms the parameter keyIs, which 0.8.0 ignores.
 	MatchedKey bool `json:",omitzero"`
 
@@ -200,7 +198,7 @@ func (s *search) step() (runs []*run, _ error) {
 		if s.committed { // as for a consumer that reads committed records, the log ends at the first open transaction
 			l.bounds.HighWatermark = l.bounds.Stable
 		}
-		r := &run{Partition: n, Begin: -1, Next: -1, SearchedText: s.text != nil, MatchedKey: !s.wholeKey.empty(), log: l, batch: -1}
+		r := &run{Partition: n, Begin: -1, Next: -1, MatchedKey: !s.wholeKey.empty(), log: l, batch: -1}
 		err := s.scan(l, r)
 		if r.stateErr != nil { // the next step reads these offsets again
 			err, r.Next, r.Records = r.stateErr, r.Begin, nil

@@ -18,8 +18,7 @@ const (
 	ByPassword SessionKind = "session-by-password"
 )
 
-// sessionURL adds the rules of single sign-on. So no node accepts a session that began under other rules, such as without its groups,
-// and a node of 0.7.0 shares only the sessions that it understands.
+// sessionURL adds the rules of single sign-on. So no node accepts a session that began under other rules, such as without its groups.
 func (a *API) sessionURL(kind SessionKind) string {
 	if kind == BySignOn && a.node.SingleSignOn != nil && a.node.SingleSignOn.Provider.Rules() != "" {
 		return string(kind) + "?" + a.node.SingleSignOn.Provider.Rules()
@@ -52,7 +51,7 @@ func (a *API) AskForSession(ctx context.Context, method string, kind SessionKind
 	return p, nil
 }
 
-// sessionAnswer returns the part of a principal that answers a request. For the URL that 0.7.0 has, that is the user's name.
+// sessionAnswer returns the part of a principal that answers a request. For a sign-on without rules, 0.8.0 expects only the name.
 func sessionAnswer(r Request, p *auth.Principal) any {
 	if r.URL == string(BySignOn) {
 		return &p.Name
