@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/quire-log/quire/internal/base/lazy"
-	"github.com/quire-log/quire/internal/coordinator/group"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/security/acl"
@@ -45,8 +44,6 @@ func hiddenEvent(r *http.Request, e GroupEvent) bool {
 		return true
 	case topic != "":
 		return hidden(r, acl.Topic, topic)
-	case e.Kind == group.EventBeyondEnd: // it comes from an older release, which does not report the topic
-		return !seesEverything(acl.FromContext(r.Context()))
 	}
 	return false
 }

@@ -32,8 +32,7 @@ func TestEventIsHiddenByItsTopicAndNotByItsCause(t *testing.T) {
 	}{
 		{"bob", "open", "secret-0: committed offset 9", false},
 		{"bob", "secret", "open-0: committed offset 9", true},
-		{"bob", "", "open-0: committed offset 9", true}, // as an older release sends it
-		{"root", "", "secret-0: committed offset 9", false},
+		{"root", "secret", "secret-0: committed offset 9", false},
 	} {
 		var events GroupEvents
 		events.Add(group.Event{Group: "g", Kind: group.EventBeyondEnd, Topic: row.topic, Cause: row.cause})

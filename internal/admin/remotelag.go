@@ -56,7 +56,7 @@ func (lm *LagMeter) unreadOn(leader int32, places []Place) ([]*Unread, error) {
 	}
 	var answers []*Unread
 	err := lm.peers.query(ctx, leader, private.AdminRequest(unreadPath, url.Values{"at": {formatPlaces(places)}}), &answers)
-	if _, refused := errors.AsType[refusedError](err); refused { // an earlier release lacks the route
+	if _, refused := errors.AsType[refusedError](err); refused { // the route needs Alter on the cluster, which a broker may lack
 		return lm.unreadByKafkaRequests(ctx, leader, places)
 	}
 	if err != nil || len(answers) != len(places) {

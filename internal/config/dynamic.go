@@ -278,11 +278,3 @@ func (l Layers) Unapplied() (keys []string) {
 	slices.Sort(keys)
 	return slices.Compact(keys)
 }
-
-// StoredValue returns what the metadata keeps of a dynamic setting's value. A node of 0.7.0 ignores a map that ends in a comma.
-func StoredValue(key, value string) string {
-	if key == "max.connections.per.ip.overrides" {
-		return strings.TrimRight(value, ", \t\r\n")
-	}
-	return value
-}

@@ -210,7 +210,7 @@ func applyConfigChange(table []config.Option, before map[string]string, ch *conf
 	for _, op := range ch.ops {
 		switch op.op {
 		case kmsg.IncrementalAlterConfigOpSet:
-			after[op.key] = config.StoredValue(op.key, *op.value)
+			after[op.key] = *op.value
 		case kmsg.IncrementalAlterConfigOpDelete:
 			delete(after, op.key)
 		default:

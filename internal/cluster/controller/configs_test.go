@@ -152,7 +152,6 @@ func TestChangesOfABroker(t *testing.T) {
 	}
 	s.want("4/1 log.cleaner.backoff.ms: 16000", broker("1", set("log.cleaner.backoff.ms", "16000")))
 	s.want("4/ log.cleaner.backoff.ms: 17000", broker("", set("log.cleaner.backoff.ms", "17000")))
-	s.want("4/ max.connections.per.ip.overrides: 127.0.0.1:9", broker("", set("max.connections.per.ip.overrides", "127.0.0.1:9, ")))
 	s.want("4/1 my.own.key: 1", broker("1", set("my.own.key", "1")))
 	s.want("42 Cannot update these configs dynamically: [node.id]", broker("1", set("node.id", "4")))
 	s.want("42 Invalid value soon for configuration log.retention.ms: Not a number of type LONG", broker("", set("log.retention.ms", "soon")))

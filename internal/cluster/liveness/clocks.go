@@ -29,9 +29,9 @@ type reading struct {
 	received time.Time // only its monotonic part is used, so a step of this node's clock changes no reading
 }
 
-// observe records the time that a node has sent. wallMs is 0 if the node runs a release that sends no time.
+// observe records the time that a node has sent.
 func (c *Clocks) observe(node string, wallMs int64) {
-	if c == nil || wallMs == 0 {
+	if c == nil {
 		return
 	}
 	c.mu.Lock()

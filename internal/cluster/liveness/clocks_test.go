@@ -16,7 +16,6 @@ func TestClocksIgnoreOneClockThatIsAhead(t *testing.T) {
 				t.Errorf("%s: the time is %v from this node's, want %v", why, got, want)
 			}
 		}
-		c.observe("an older release", 0)
 		expect("alone", 0)
 		shows("a", -time.Hour)
 		shows("b", -2*time.Hour)

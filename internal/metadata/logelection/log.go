@@ -27,8 +27,6 @@ type Log struct {
 	// Fsynced means that it has fsynced every record that it acknowledged, and has found no loss since it was last in sync.
 	// A page cache that has survived counts as an fsync.
 	Fsynced bool `json:"fsynced,omitempty"`
-	// Idle is set only by a broker of 0.7.0, for a log without unflushed records. It is shown, and decides nothing.
-	Idle bool `json:"idle,omitempty"`
 	// InDoubt means that it has cut a last write which it may have acknowledged, and has not been in sync since.
 	InDoubt bool `json:"inDoubt,omitempty"`
 	// Torn means that it has cut a last write which looked unfinished, and has not been in sync since.
