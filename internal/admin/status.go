@@ -17,7 +17,7 @@ import (
 // ElectionsInStatus bounds the partitions without a leader that a Status lists.
 const ElectionsInStatus = 100
 
-// A Status is the answer of /cluster?status=true. A broker of an earlier release answers with only the ClusterReport.
+// A Status is the answer of /cluster?status=true.
 type Status struct {
 	*ClusterReport
 	Health   *health.Report `json:"health,omitempty"`

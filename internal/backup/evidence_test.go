@@ -18,7 +18,7 @@ import (
 
 // sourceKinds are the brokers that give different evidence.
 var sourceKinds = map[string]func(*Cluster) *Cluster{
-	"this release": func(c *Cluster) *Cluster { return c }, "0.3.0": withoutRevisions, "old Kafka": likeOldKafka,
+	"this release": func(c *Cluster) *Cluster { return c }, "no revisions": withoutRevisions, "old Kafka": likeOldKafka,
 }
 
 // A disk is the directory of a site with one node.

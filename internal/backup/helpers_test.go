@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -192,11 +193,16 @@ func requestName(req kmsg.Request) string {
 	return r.Op
 }
 
-// withoutRevisions answers as the brokers of release 0.3.0 do.
+// withoutRevisions takes the revisions out of the evidence, so that it is as weak as that of Kafka.
 func withoutRevisions(c *Cluster) *Cluster {
 	return transfer.NewCluster(poolFunc(func(ctx context.Context, address string, req kmsg.Request) (kmsg.Response, error) {
 		if requestName(req) == private.BackupRevisions {
-			return &private.Message{Body: fmt.Appendf(nil, `{"code":%d}`, kerr.InvalidRequest.Code)}, nil
+			var r private.BackupRequest
+			if _, err := r.Decode(req.AppendTo(nil)); err != nil {
+				return nil, err
+			}
+			body, err := json.Marshal(private.BackupResponse{Revisions: make([]private.LogRevision, len(r.Logs))})
+			return &private.Message{Body: body}, err
 		}
 		return c.Pool.Request(ctx, address, req)
 	}), c.Seeds)

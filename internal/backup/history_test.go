@@ -208,7 +208,7 @@ func TestRandomHistories(t *testing.T) {
 				h := &randomHistory{
 					disk:   newDisk(t, quiretest.With("log.cleaner.backoff.ms", "1000"), quiretest.With("log.initial.task.delay.ms", "0")),
 					random: rand.New(rand.NewPCG(seed, 0)), store: Store{newMemory()},
-					kind: sourceKinds[[]string{"this release", "this release", "0.3.0"}[seed%3]],
+					kind: sourceKinds[[]string{"this release", "this release", "no revisions"}[seed%3]],
 				}
 				h.create()
 				for n := range 70 {

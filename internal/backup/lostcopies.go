@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"path"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -31,7 +30,7 @@ type lostCopy struct {
 var ErrNoCopy = errors.New("no running broker has a copy of these records")
 
 // brokerCopies returns the copies that replicas have set aside, oldest first, and then the partition's other stray directories.
-func (r *lossRestore) brokerCopies(ctx context.Context, v *client.View) (copies []lostCopy) {
+func (r *lossRestore) brokerCopies(v *client.View) (copies []lostCopy) {
 	tails := r.tails()
 	r.checkReplicas(tails)
 	for len(tails) > 0 {
@@ -45,7 +44,7 @@ func (r *lossRestore) brokerCopies(ctx context.Context, v *client.View) (copies 
 		}
 		copies = append(copies, lostCopy{read: r.directories(v, parts...), isTail: true})
 	}
-	for _, dir := range r.strays(ctx) {
+	for _, dir := range r.strays() {
 		copies = append(copies, lostCopy{read: r.directories(v, dir), isStray: true})
 	}
 	return copies
@@ -84,31 +83,12 @@ func (r *lossRestore) checkReplicas(tails []metadata.StoredLoss) {
 	}
 }
 
-// strays returns the partition's stray directories other than tails. A broker of 0.6.0 lists them only when it is asked for one partition.
-func (r *lossRestore) strays(ctx context.Context) []metadata.SetAside {
-	dirs := slices.Clone(r.inventory.strays[partitionOf(r.loss.Loss)])
-	list := private.BackupRequest{Op: private.BackupStrays, Logs: []private.BackupLog{{TopicID: r.live.topic.id, Partition: r.live.number}}}
+// strays returns the partition's stray directories other than tails.
+func (r *lossRestore) strays() []metadata.SetAside {
 	for _, broker := range slices.Sorted(maps.Keys(r.inventory.Unsearched)) {
-		var resp *private.BackupResponse
-		err := r.inventory.Unsearched[broker]
-		if errors.Is(err, kerr.InvalidRequest) {
-			resp, err = r.cluster.AskPrivate(ctx, r.inventory.view.Brokers[broker], list)
-		}
-		if err != nil {
-			r.warn("Broker %d may have a stray directory with more: %v", broker, err)
-			continue
-		}
-		for _, dir := range resp.Strays {
-			dirs = append(dirs, metadata.SetAside{Broker: broker, Directory: dir})
-		}
-		for _, dir := range resp.Tails {
-			names := func(l metadata.StoredLoss) bool { return path.Base(l.SetAside.Directory) == path.Base(dir) }
-			if !slices.ContainsFunc(r.loss.Reports, names) {
-				r.warn("Broker %d may have more in %s, and describes that directory once it is upgraded.", broker, dir)
-			}
-		}
+		r.warn("Broker %d may have a stray directory with more: %v", broker, r.inventory.Unsearched[broker])
 	}
-	return dirs
+	return r.inventory.strays[partitionOf(r.loss.Loss)]
 }
 
 func (r *lossRestore) directories(v *client.View, parts ...metadata.SetAside) func(context.Context, func(record.Batch) error) error {

@@ -137,7 +137,7 @@ func (r *lossRestore) choose(ctx context.Context) (_ *lostrecords.Selection, cop
 	case r.o.tail != nil:
 		copies = []lostCopy{{read: r.readTail}}
 	default:
-		copies = r.brokerCopies(ctx, v)
+		copies = r.brokerCopies(v)
 	}
 	if err != nil {
 		return nil, nil, err

@@ -99,9 +99,7 @@ func (c *clusterCommand) elect(ctx context.Context, chosen partitionSet) error {
 		return errors.Join(client.Needs(err, "Alter on the cluster"), plan.left)
 	}
 	if plan.mayLose() {
-		if plan.possible[0].Loss != nil { // an earlier release stores none
-			c.say("quire cluster losses lists what may be lost, until you acknowledge it.")
-		}
+		c.say("quire cluster losses lists what may be lost, until you acknowledge it.")
 	}
 	return plan.left
 }
@@ -121,17 +119,14 @@ func (p electionPlan) outcomes() (all []any) {
 	return all
 }
 
-// mayLose reports whether an election may drop acknowledged records. An earlier release does not say.
+// mayLose reports whether an election may drop acknowledged records.
 func (p electionPlan) mayLose() bool {
-	return slices.ContainsFunc(p.possible, func(e logelection.Status) bool { return e.Loss == nil || e.Loss.Kind != logelection.NoLoss })
+	return slices.ContainsFunc(p.possible, func(e logelection.Status) bool { return e.Loss.Kind != logelection.NoLoss })
 }
 
 func (p electionPlan) question() string {
 	switch {
-	case slices.ContainsFunc(p.possible, func(e logelection.Status) bool {
-		return e.Loss != nil &&
-			e.Loss.Kind == logelection.CertainLoss
-	}):
+	case slices.ContainsFunc(p.possible, func(e logelection.Status) bool { return e.Loss.Kind == logelection.CertainLoss }):
 		return "Elect now, and lose acknowledged records for good?"
 	case p.mayLose():
 		return "Elect now, and perhaps lose acknowledged records for good?"
@@ -152,6 +147,9 @@ func (c *clusterCommand) planElections(ctx context.Context, chosen partitionSet)
 	for _, e := range report.Elections {
 		if !named(e.Name()) {
 			continue
+		}
+		if e.Best >= 0 && e.Loss == nil {
+			return plan, errOlderRelease
 		}
 		plan.open = append(plan.open, e)
 		if e.Best >= 0 {

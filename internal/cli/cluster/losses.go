@@ -9,14 +9,12 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/quire-log/quire/internal/admin"
 	"github.com/quire-log/quire/internal/admin/findings"
 	"github.com/quire-log/quire/internal/admin/manage"
 	"github.com/quire-log/quire/internal/backup"
 	"github.com/quire-log/quire/internal/cli/connect"
-	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/metadata"
 )
@@ -112,9 +110,6 @@ func (c *clusterCommand) withSetAside(ctx context.Context, stored []metadata.Sto
 func (c *clusterCommand) warnOfUnsearched(inventory *backup.Inventory) {
 	for _, broker := range slices.Sorted(maps.Keys(inventory.Unsearched)) {
 		cause := command.Printable(inventory.Unsearched[broker].Error())
-		if client.Is(inventory.Unsearched[broker], kerr.InvalidRequest) {
-			cause = "it can do that once it is upgraded to 0.7.0"
-		}
 		fmt.Fprintf(c.env.Stderr, "Broker %d has not listed all that it has set aside: %s\n", broker, cause)
 	}
 }

@@ -31,6 +31,8 @@ const (
 // A refusedError is an answer that asking again would not change.
 type refusedError struct{ error }
 
+var errOlderRelease = refusedError{errors.New("the broker runs an older release of Quire: upgrade it first")}
+
 // get reads the JSON of an admin route.
 func (c *clusterCommand) get(ctx context.Context, path string, query url.Values, v any) error {
 	body, status, err := c.admin.QueryAdmin(ctx, path, query)
@@ -41,7 +43,7 @@ func (c *clusterCommand) get(ctx context.Context, path string, query url.Values,
 	case status == http.StatusOK:
 		return json.Unmarshal(body, v)
 	case status == http.StatusNotFound:
-		return refusedError{errors.New("the broker runs an older release of Quire: upgrade it first")}
+		return errOlderRelease
 	case status < http.StatusInternalServerError && status != http.StatusTooManyRequests:
 		return refusedError{text}
 	}

@@ -108,38 +108,25 @@ func (c *clusterCommand) currentStatus(ctx context.Context) (*admin.Status, erro
 
 func (c *clusterCommand) status(ctx context.Context) (*admin.Status, error) {
 	st := &admin.Status{ClusterReport: &admin.ClusterReport{}}
-	if err := c.get(ctx, "/cluster", url.Values{"status": {"true"}}, st); err != nil || st.Health != nil {
-		return st, err
+	if err := c.get(ctx, "/cluster", url.Values{"status": {"true"}}, st); err != nil {
+		return nil, err
 	}
-	// The broker runs an earlier release, which has sent only the ClusterReport.
-	st.PowerCut = admin.PowerCutReport{Loses: admin.LosesUnknown, Unknown: []string{"the broker runs an older release of Quire"}}
-	if err := c.get(ctx, "/health", nil, &st.Findings); err != nil {
-		st.FindingsError = err.Error()
+	if st.Health == nil {
+		return nil, errOlderRelease
 	}
 	return st, nil
 }
 
-// votersOf makes up for a broker of an earlier release, which sends no health.Report.
-func votersOf(st *admin.Status) []health.Voter {
-	if st.Health != nil {
-		return st.Health.Voters
-	}
-	return new(health.View{Node: -1}).VoterStates(st.Quorum)
-}
-
 func (c *clusterCommand) showTolerance(st *admin.Status) {
-	if st.Health != nil && st.Health.Behind {
+	if st.Health.Behind {
 		c.say("%s", strings.Join(st.Health.Outages, "\n"))
 		return
 	}
 	t := st.Survives
-	sentences := []string{"The cluster " + manage.DescribeTolerance(t) + "."}
-	if st.Health != nil {
-		sentences = slices.Compact(append(sentences, st.Health.Outages...))
-	}
+	sentences := slices.Compact(append([]string{"The cluster " + manage.DescribeTolerance(t) + "."}, st.Health.Outages...))
 	c.say("%s", strings.Join(sentences, "\n"))
 	var voters []string
-	for _, v := range votersOf(st) {
+	for _, v := range st.Health.Voters {
 		switch {
 		case v.Observer:
 			voters = append(voters, fmt.Sprintf("%d (observer)", v.ID))

@@ -65,8 +65,6 @@ func (c *clusterCommand) controllers(ctx context.Context) (map[int32]admin.Contr
 	var all []admin.Controller
 	switch {
 	case err != nil:
-	case status == http.StatusNotFound:
-		err = errors.New("the broker runs an older release: upgrade it, or use kafka-metadata-quorum")
 	case status != http.StatusOK:
 		err = errors.New(command.PrintableExcept(strings.TrimSpace(string(body)), ""))
 	default:

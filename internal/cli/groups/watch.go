@@ -147,7 +147,7 @@ type lagRow struct {
 	Records                                     int64
 	Exact                                       bool
 	Seconds                                     float64
-	WaitSeconds                                 *float64 // nil from an earlier release
+	WaitSeconds                                 *float64 // nil if nothing is unread, or the leader runs Kafka
 }
 
 func showLag(out io.Writer, body []byte) (int, error) {

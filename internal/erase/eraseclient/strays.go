@@ -8,8 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"github.com/quire-log/quire/internal/erase"
 	"github.com/quire-log/quire/internal/replica/stray"
 )
@@ -61,8 +59,6 @@ func (c *Cluster) askStrays(ctx context.Context, b *broker, remove []string) Bro
 	}
 	a, err := c.ask(ctx, b, erase.Query{Op: erase.OpStrays, Remove: remove})
 	switch {
-	case errors.Is(err, kerr.UnknownTopicID): // an older broker looks for the topic before it checks the operation
-		result.Problem = "it runs an older Quire"
 	case err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded):
 		result.Problem = context.Cause(ctx).Error()
 	case err != nil:

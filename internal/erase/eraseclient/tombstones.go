@@ -11,7 +11,6 @@ import (
 )
 
 // CheckTombstones fails if the schema validation of a topic would refuse one of the tombstones. It changes nothing.
-// A broker of 0.7.0 cannot tell, so the check passes if the cluster has no other.
 func (c *Cluster) CheckTombstones(ctx context.Context, topicID [16]byte, tombstones []erase.Tombstone) error {
 	const perQuery = 1000
 	for some := range slices.Chunk(tombstones, perQuery) {
@@ -22,17 +21,15 @@ func (c *Cluster) CheckTombstones(ctx context.Context, topicID [16]byte, tombsto
 	return nil
 }
 
-// askAny asks one broker after the other until one has a verdict. It passes over those that do not know the operation.
+// askAny asks one broker after the other until one has a verdict.
 func (c *Cluster) askAny(ctx context.Context, q erase.Query) (failure error) {
 	for _, b := range c.brokers {
 		if b.lost != nil {
 			continue
 		}
-		switch _, err := c.ask(ctx, b, q); {
-		case err == nil || errors.Is(err, kerr.InvalidRecord):
-			return err
-		case !errors.Is(err, kerr.InvalidRequest):
-			failure = err
+		_, failure = c.ask(ctx, b, q)
+		if failure == nil || errors.Is(failure, kerr.InvalidRecord) {
+			break
 		}
 	}
 	return failure
