@@ -3,7 +3,6 @@ package mirror
 import (
 	"cmp"
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -54,7 +53,7 @@ func (s Survey) KeptNames(state private.MirrorState) (names []string) {
 func (s *Site) StoreNames(ctx context.Context, seen Survey, names []string, state private.MirrorState, cluster string) error {
 	changed := map[string]private.Mirror{}
 	for _, name := range names {
-		if was := seen.Kept[name]; seen.Kept != nil && was.State != state {
+		if was := seen.Kept[name]; was.State != state {
 			changed[metadata.NamePrefix+name] = private.Mirror{
 				State: state, Revision: was.Revision, Cluster: cmp.Or(cluster, was.Cluster), Created: time.Now().UnixMilli(),
 			}
@@ -79,20 +78,6 @@ func (s *Site) ChangeNames(ctx context.Context, names []string, state private.Mi
 		s.AwaitBrokers(ctx)
 	}
 	return err
-}
-
-func (s Survey) CheckKeepsNames() error {
-	if s.Kept == nil {
-		return errors.New("the cluster of --bootstrap-server needs Quire 0.7.0 on every node for this")
-	}
-	return nil
-}
-
-func (s Survey) WarnIfOld() []string {
-	if s.Kept != nil {
-		return nil
-	}
-	return []string{"Until the target runs Quire 0.7.0, a producer that reaches it without a restart can lose records."}
 }
 
 func (s Survey) Has(topic string) bool {

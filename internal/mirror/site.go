@@ -88,6 +88,9 @@ func (s *Site) inspect(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		if resp.Names == nil {
+			return fmt.Errorf("the broker at %s runs a release of Quire before %s: upgrade it first", address, metadata.OldestPeerRelease)
+		}
 		s.Brokers = min(s.Brokers, resp.Brokers)
 	}
 	s.Limit, err = s.Quick.RequestLimit(ctx, v)
@@ -106,7 +109,7 @@ func (s *Site) Blame(err error) error {
 type Survey struct {
 	*client.View
 	Described map[string]private.BackupTopic // empty unless the site runs Quire
-	Kept      map[string]private.Mirror      // the names that are reserved or handed over; nil unless the site stores them
+	Kept      map[string]private.Mirror      // the names that are reserved or handed over; nil unless the site runs Quire
 }
 
 // LiveView returns the metadata of some topics, or of all. It leaves out the brokers that are out of service.

@@ -73,7 +73,6 @@ func preflight(ctx context.Context, l *mirror.Link, retentionMs *int64) (warning
 			return nil, err
 		}
 	}
-	warnings = append(warnings, target.WarnIfOld()...)
 	if l.NoConfigs && l.RetentionMs == 0 {
 		warnings = append(warnings, "Without --retention, records expire by the target's defaults, also those that the source keeps.")
 	}

@@ -2,7 +2,6 @@ package copying
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
 
@@ -106,9 +105,6 @@ func (c *Copier) finishWrite(s *stream, w transfer.Write) {
 		return
 	case w.To.Err != nil:
 		c.discardStream(s, c.Target.Blame(w.To.Err))
-		return
-	case w.To.End < w.Reach:
-		c.discardStream(s, errors.New("the target needs Quire 0.7.0 on every node for --retention"))
 		return
 	case !s.opened:
 		s.opened, s.end, s.next = true, w.To.End, w.To.End

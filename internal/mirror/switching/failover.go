@@ -57,7 +57,7 @@ func (f *Failover) plan(ctx context.Context, topics []string) error {
 	if err != nil {
 		return err
 	}
-	f.described, f.TargetWarnings = target.Described, target.WarnIfOld()
+	f.described = target.Described
 	f.moved, f.copies = target.Split(topics, private.Moved)
 	f.reserved = target.KeptNames(private.Mirroring)
 	if len(topics) > 0 {

@@ -60,7 +60,7 @@ func (p *Promotion) plan(ctx context.Context, c mirror.Choice) error {
 	if err := p.FindRole(ctx, source, target); err != nil {
 		return err
 	}
-	p.Topics, p.Warnings = status.Topics, target.WarnIfOld()
+	p.Topics, p.Warnings = status.Topics, nil
 	p.unclosed = slices.DeleteFunc(mirror.Sorted(p.Open), func(name string) bool {
 		return !mirror.IsSourceOf(source.Topics[name], target.Described[name].Mirror) || source.Described[name].Mirror.State.ReadOnly()
 	})

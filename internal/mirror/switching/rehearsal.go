@@ -49,7 +49,10 @@ func (r *Rehearsal) plan(ctx context.Context, names []string) error {
 		return err
 	}
 	r.last, err = r.LastRun(ctx)
-	if err := cmp.Or(err, target.CheckKeepsNames(), r.CheckSource(source, target, target.Names(private.MirrorState.IsCopy))); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := r.CheckSource(source, target, target.Names(private.MirrorState.IsCopy)); err != nil {
 		return err
 	}
 	if r.last.Source != r.Source.ID {

@@ -1,7 +1,6 @@
 package switching
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -28,7 +27,7 @@ func Reserve(ctx context.Context, target *transfer.Cluster, names []string) (res
 		}
 		return err
 	})
-	if err := cmp.Or(err, now.CheckKeepsNames()); err != nil {
+	if err != nil {
 		return nil, nil, err
 	}
 	var recreated []string

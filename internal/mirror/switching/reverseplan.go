@@ -63,7 +63,7 @@ func (r *Reversal) plan(ctx context.Context, c mirror.Choice) error {
 	if err != nil {
 		return err
 	}
-	if err := cmp.Or(target.CheckKeepsNames(), r.CheckSource(source, target, target.Names(private.MirrorState.IsCopy))); err != nil {
+	if err := r.CheckSource(source, target, target.Names(private.MirrorState.IsCopy)); err != nil {
 		return err
 	}
 	if err := r.takeSelection(ctx); err != nil {
