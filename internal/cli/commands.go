@@ -35,7 +35,7 @@ func Main(argv []string, stdin io.Reader, stdout, stderr io.Writer) int {
 }
 
 // flagCommands are the flags that stand for a command.
-var flagCommands = map[string]string{"-h": "help", "-help": "help", "--help": "help", "--version": "version"}
+var flagCommands = map[string]string{"-h": "help", "--help": "help", "--version": "version"}
 
 // Run runs the command line that follows "quire". Kafka's tools and the commands that run a node ignore a failed write.
 // Any other command fails if its output is incomplete.

@@ -40,10 +40,10 @@ func completion(env command.Env) *cobra.Command {
 	return command.Group(c, nil, completionWords(env))
 }
 
-// exitNoFiles tells a completion script not to offer file names. Scripts before 0.4.0 lack --files, and never get it.
+// exitNoFiles tells a completion script not to offer file names.
 const exitNoFiles = 3
 
-// completionWords is what the scripts call, those of earlier releases too.
+// completionWords is what the scripts call. Users have installed them, so its arguments must stay as they are.
 func completionWords(env command.Env) *cobra.Command {
 	c := &cobra.Command{Use: "words [--files] -- WORD...", Hidden: true, Args: cobra.ArbitraryArgs}
 	askedForFiles := c.Flags().Bool("files", false, "exit with 3 unless a file name can complete the last word")

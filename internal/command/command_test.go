@@ -48,7 +48,7 @@ func TestGroup(t *testing.T) {
 		code       int
 	}{
 		{"x list a b", "", 12},
-		{"x help list", "--from string", ExitOK},
+		{"help x list", "--from string", ExitOK},
 		{"x --help", "  list them\n", ExitOK},
 		{"x", "quire x: expected a command", ExitUsage},
 		{"x lsit --from a", "did you mean list?", ExitUsage},

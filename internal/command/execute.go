@@ -26,7 +26,7 @@ func Execute(root *cobra.Command, env Env, args []string) int {
 	SetUsage(root)
 	root.CompletionOptions.DisableDefaultCmd = true
 
-	args = respell(root, args)
+	args = helpAsFlag(root, args)
 	if parent := flagsBeforeSubcommand(root, args); parent != nil {
 		return Report(parent, Usagef(flagsFirst))
 	}
@@ -50,34 +50,15 @@ func SetUsage(root *cobra.Command) {
 	})
 }
 
-// respell rewrites two released forms that cobra does not know. "help" after any group, as in quire topic help list, stands for
-// --help. "--" may precede a subcommand, as in quire config -- check FILE.
-func respell(root *cobra.Command, args []string) []string {
-	c, rest, err := root.Find(args)
-	if err != nil || c.Annotations[groupAnnotation] == "" {
+// helpAsFlag rewrites quire help COMMAND as quire COMMAND --help, so that each of Kafka's tools prints its own help.
+func helpAsFlag(root *cobra.Command, args []string) []string {
+	if len(args) < 2 || args[0] != "help" {
 		return args
 	}
-	path := args[:len(args)-len(rest)]
-	isSubcommand := func(i int) bool {
-		if i >= len(rest) {
-			return false
-		}
-		found, _, err := c.Find(rest[i : i+1])
-		return err == nil && found != c
+	if c, _, err := root.Find(args[1:2]); err != nil || c == root {
+		return args
 	}
-	if len(rest) > 0 && rest[0] == "help" {
-		asksTwice := len(rest) > 1 && c.HasParent() && slices.Contains([]string{"help", "-h", "--help"}, rest[1])
-		switch {
-		case len(rest) == 1 || asksTwice:
-			return slices.Concat(path, []string{"--help"})
-		case isSubcommand(1):
-			return slices.Concat(path, rest[1:], []string{"--help"})
-		}
-	}
-	if i := slices.Index(rest, "--"); i >= 0 && isSubcommand(i+1) {
-		return slices.Concat(path, rest[:i], []string{rest[i+1], "--"}, rest[i+2:])
-	}
-	return args
+	return slices.Concat(args[1:], []string{"--help"})
 }
 
 const flagsFirst = "expected a command before the flags"
