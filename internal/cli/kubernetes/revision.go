@@ -8,8 +8,7 @@ import (
 )
 
 const (
-	// revisionVariable is a hash of the values that a Job was rendered with. The Jobs of the chart 0.3.0 have none, and no
-	// access to the API server.
+	// revisionVariable is a hash of the values that a Job was rendered with.
 	revisionVariable = "QUIRE_REVISION"
 	revisionLabel    = "quire/revision"
 	clusterLabel     = "quire/cluster"
@@ -30,9 +29,6 @@ func (p *pod) latestRevision(ctx context.Context) (string, error) {
 // ended would not run again if its values came back. It returns errOutdated if this Job is among them.
 func (p *pod) deleteOutdatedJobs(ctx context.Context) error {
 	own, path := p.getenv(revisionVariable), p.collection("/apis/batch", "jobs")
-	if own == "" {
-		return nil
-	}
 	jobs, err := p.callAPI(ctx, http.MethodGet, path+"?labelSelector="+url.QueryEscape(clusterLabel+"="+p.Name))
 	if err != nil {
 		return err

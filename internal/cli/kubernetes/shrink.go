@@ -106,7 +106,7 @@ func (p *pod) removeVoters(ctx context.Context, r *admin.ClusterReport, next spe
 // shrink writes the lower numbers of next to the release's objects. It asks the cluster again before each write, because
 // another Job or an operator may have readmitted a pod. The ConfigMap is last, so that a later Job finishes the work. keeps I4
 func (p *pod) shrink(ctx context.Context, next spec) error {
-	if !p.shrinksTo(next) || p.getenv(revisionVariable) == "" {
+	if !p.shrinksTo(next) {
 		return nil
 	}
 	return p.await(ctx, "the release has its new size", func() error {
@@ -148,8 +148,7 @@ func (p *pod) lowerAll(ctx context.Context, next spec, check func() error) error
 		if err != nil {
 			return err
 		}
-		edits = append(edits, annotate(o, brokersAnnotation, brokers)...)
-		edits = append(edits, annotate(o, controllersAnnotation, controllers)...)
+		edits = append(edits, annotate(brokersAnnotation, brokers), annotate(controllersAnnotation, controllers))
 		return p.patch(ctx, path, o, edits)
 	}
 	lowerSet := func(m member, from, to int32) error {
@@ -157,7 +156,7 @@ func (p *pod) lowerAll(ctx context.Context, next spec, check func() error) error
 			if o.Spec.Replicas > from {
 				return nil, errOutdated
 			}
-			return append(annotate(o, replicasAnnotation, to), edit{"add", "/spec/replicas", min(o.Spec.Replicas, to)}), nil
+			return []edit{annotate(replicasAnnotation, to), {"add", "/spec/replicas", min(o.Spec.Replicas, to)}}, nil
 		})
 	}
 	if err := lowerSet(0, p.Brokers, brokers); err != nil {
@@ -179,12 +178,8 @@ func (p *pod) lowerAll(ctx context.Context, next spec, check func() error) error
 	})
 }
 
-// annotate changes an annotation if the object has it. Those of the chart 0.3.0 lack some.
-func annotate(o *object, key string, n int32) []edit {
-	if _, has := o.Metadata.Annotations[key]; !has {
-		return nil
-	}
-	return []edit{{"replace", "/metadata/annotations/" + strings.ReplaceAll(key, "/", "~1"), fmt.Sprint(n)}}
+func annotate(key string, n int32) edit {
+	return edit{"replace", "/metadata/annotations/" + strings.ReplaceAll(key, "/", "~1"), fmt.Sprint(n)}
 }
 
 // patch changes an object unless somebody else has. It then gives up its ownership of the fields, with which the next

@@ -115,7 +115,7 @@ func (p *pod) inTurn(ctx context.Context, m member, ask func(path string) map[me
 	turns := ask("/turn")
 	running := ask("/stopping")
 	for other, answer := range running {
-		if answer == "true" && turns[other] == "" { // such as a pod of 0.3.0, which takes no turns
+		if answer == "true" && turns[other] == "" { // only its second answer has arrived
 			turns[other] = "true"
 		}
 	}

@@ -5,6 +5,7 @@ from typing import Any
 
 from commands import Failed, eventually, fails, run, step
 from load import loaded
+from operations import PREVIOUS_COMMIT
 from release import CHART, Release
 
 REFUSED = "Only the chart's Job before-upgrade scales Quire down"
@@ -136,8 +137,8 @@ def argo_cd(r: Release) -> None:
 
 
 def released(r: Release) -> None:
-    """A release of the chart 0.3.0 is upgraded and scaled down at once. It grows again, and gets a larger volume size."""
-    r.helm(r.chart_of("415038c"), brokers={"replicas": 4})
+    """A release of the previous chart is upgraded and scaled down at once. It grows again, and gets a larger volume size."""
+    r.helm(r.chart_of(PREVIOUS_COMMIT), brokers={"replicas": 4})
     r.settle(4)
     with loaded(r):
         write_only_replicas(r)
