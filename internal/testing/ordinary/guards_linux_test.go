@@ -111,7 +111,7 @@ func (r *run) newFirings(n *node, counts map[guard.Guard]int) []guard.Firing {
 	text := r.ReadFile(n.log.Name())[n.judged.logBytes:]
 	text = text[:strings.LastIndexByte(text, '\n')+1]
 	n.judged.logBytes += len(text)
-	firings := firingsIn(text)
+	firings := guard.InLog(text)
 	for _, f := range firings {
 		n.judged.counts[f.Guard]++
 	}
@@ -143,11 +143,7 @@ func (r *run) scrapeIfUp(n *node) map[string]float64 {
 func countGuards(series map[string]float64) map[guard.Guard]int {
 	counts := map[guard.Guard]int{}
 	for _, d := range guard.List {
-		count, ok := series[fmt.Sprintf("quire_guard_actions_total{guard=%q}", d.Guard)]
-		if !ok {
-			count = countInOlderRelease(d.Guard, series)
-		}
-		counts[d.Guard] = int(count)
+		counts[d.Guard] = int(series[fmt.Sprintf("quire_guard_actions_total{guard=%q}", d.Guard)])
 	}
 	return counts
 }

@@ -18,7 +18,7 @@ import (
 func operations() []part {
 	return []part{
 		// It comes first, so that the others meet the binary under test.
-		{name: "upgrade", fits: fitsUpgrade, configure: (*run).installPrevious, act: (*run).upgrade},
+		{name: "upgrade", fits: isSmall, configure: (*run).installPrevious, act: (*run).upgrade},
 		{name: "compaction", act: (*run).compact},
 		{name: "backup", prepare: (*run).prepareBacklog, act: (*run).backUp},
 		{name: "settings", prepare: (*run).prepareBacklog, act: (*run).toggleSettings},

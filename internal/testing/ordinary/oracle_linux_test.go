@@ -140,10 +140,8 @@ func TestAKillExplainsOnlyTheFencingOfThatNode(t *testing.T) {
 		`level=WARN msg="fenced a broker" broker=2 cause=silent guard=fence`:  true,
 		`level=WARN msg="fenced a broker" broker=20 cause=silent guard=fence`: false,
 		`level=WARN msg="a broker is unfit" broker=2 cause=slow guard=unfit`:  false,
-		`level=WARN msg="fenced a broker" broker=2 cause=silent`:              true,
-		`level=WARN msg=corrupt partition=t-0`:                                false,
 	} {
-		if firings := firingsIn(line + "\n"); len(firings) != 1 || killed.covers(firings[0]) != want {
+		if firings := guard.InLog(line + "\n"); len(firings) != 1 || killed.covers(firings[0]) != want {
 			t.Errorf("%s: got %v, want one firing for which the excuse says %t", line, firings, want)
 		}
 	}

@@ -43,12 +43,6 @@ func (r *run) installPrevious() {
 	}
 }
 
-// fitsUpgrade leaves out a load that the previous release cannot bear: after a restart, its followers never return to the ISR.
-func fitsUpgrade(s situation) bool {
-	tooMuch := s.has("distant-zone") && s.has("large-records") && s.has("slow-disks")
-	return isSmall(s) && !tooMuch
-}
-
 // upgrade also goes back once.
 func (r *run) upgrade() {
 	r.rollOut(r.order.Nodes)
