@@ -146,7 +146,7 @@ func (x *Redaction) Apply(ctx context.Context, r *Registry, f Field) ([]byte, er
 		return nil, fmt.Errorf("%w: %w", ErrUnreadable, err)
 	}
 	if err := x.renames.learn(ctx, r, ref, s.codec, f); err != nil {
-		return nil, err
+		return nil, RegistryError{err}
 	}
 	edited, err := x.editPayload(s.codec, payload)
 	if err != nil {
@@ -161,6 +161,11 @@ func (x *Redaction) Apply(ctx context.Context, r *Registry, f Field) ([]byte, er
 	}
 	return nil, fmt.Errorf("%w: its header names its message in an unusual way", ErrUnreadable)
 }
+
+// A RegistryError is a failure of Apply that is not due to the value.
+type RegistryError struct{ error }
+
+func (e RegistryError) Unwrap() error { return e.error }
 
 // errNotBySchema leaves out the cause, which may quote the value.
 var errNotBySchema = fmt.Errorf("%w: it does not fit its schema", ErrUnreadable)

@@ -55,6 +55,8 @@ type TypedField struct {
 	Type    *Type
 	// Rare means that the schema does not name the field: it takes what the others cannot hold, and is mostly null.
 	Rare bool
+	// isCalled, unless it is nil, reports whether another version of the schema has a name for the field.
+	isCalled func(n *renames, name string) bool
 }
 
 // A Cell is one value. No cells follow a null one.
@@ -210,7 +212,7 @@ func (t *Typed) noteLoss(field, problem string) {
 
 // addMisfit adds null for a value that its type cannot hold.
 func (t *Typed) addMisfit(field string) {
-	t.noteLoss(field, "has a value that its column cannot hold")
+	t.noteLoss(field, "is null, because its value is of another type than its column, or out of its range")
 	t.addNull()
 }
 

@@ -232,6 +232,7 @@ func (y *avroTyper) record(t *avroType) (*Type, avroStep) {
 	typ, steps := &Type{Kind: KindStruct}, make([]avroStep, len(t.fields))
 	for i, f := range t.fields {
 		field := TypedField{Name: f.name, Aliases: t.Fields[i].Aliases()}
+		field.isCalled = func(n *renames, name string) bool { return n.callsAvro(t, f.name, name) }
 		field.Type, steps[i] = y.of(f.typ, f.name)
 		typ.Fields = append(typ.Fields, field)
 	}

@@ -1,6 +1,7 @@
 package serde
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"math/big"
@@ -10,6 +11,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/quire-log/quire/internal/base/lazy"
 	"github.com/quire-log/quire/internal/serde/jsonschema"
 	"github.com/quire-log/quire/internal/serde/jsontape"
 	"github.com/quire-log/quire/internal/serde/orderedjson"
@@ -128,11 +130,15 @@ func jsonNumber(p jsonschema.Property, name string) (*Type, func([]byte, *Typed)
 		if scale, _ := step.FloatPrec(); scale <= PrecisionMax/2 {
 			return &Type{Kind: KindDecimal, Precision: PrecisionMax, Scale: scale}, func(text []byte, out *Typed) {
 				n, err := exactNumber(json.Number(text))
-				if err == nil && n.Mul(n, new(big.Rat).SetInt(powerOfTen(scale))).IsInt() {
-					out.addDecimal(name, n.Num(), PrecisionMax)
-				} else {
+				if err != nil {
 					out.addMisfit(name)
+					return
 				}
+				if !n.Mul(n, new(big.Rat).SetInt(powerOfTen(scale))).IsInt() {
+					out.noteLoss(name, "has more digits than its schema allows, and is rounded")
+					n.SetString(n.FloatString(0))
+				}
+				out.addDecimal(name, n.Num(), PrecisionMax)
 			}
 		}
 	}
@@ -144,7 +150,7 @@ func jsonNumber(p jsonschema.Property, name string) (*Type, func([]byte, *Typed)
 		}
 		out.addFloat(f)
 		if !isFloatText(text, f) {
-			out.noteLoss(name, "has more digits than a double holds")
+			out.noteLoss(name, "has more digits than a double holds, and is rounded")
 		}
 	}
 }
@@ -152,7 +158,7 @@ func jsonNumber(p jsonschema.Property, name string) (*Type, func([]byte, *Typed)
 // isFloatText reports whether a number is how a program would write the double that is nearest to it.
 func isFloatText(text []byte, f float64) bool {
 	const digitsHeld, digitsOfC = 15, 17
-	if len(text) <= digitsHeld {
+	if len(text) <= digitsHeld && !bytes.ContainsAny(text, "eE") {
 		return true
 	}
 	exact, err := exactNumber(json.Number(text))
@@ -162,17 +168,23 @@ func isFloatText(text []byte, f float64) bool {
 	})
 }
 
+var belowNanoseconds = lazy.Regexp(`[.,]\d{9}0*[1-9]`)
+
 func jsonString(p jsonschema.Property, name string) (*Type, func([]byte, *Typed)) {
 	switch cmp.Or(p.Formats...) {
 	case "date":
 		return &Type{Kind: KindDate}, func(text []byte, out *Typed) { out.addDate(name, string(text)) }
 	case "date-time":
 		return nanoTime(KindTimestamp), func(text []byte, out *Typed) {
-			if at, err := time.Parse(time.RFC3339Nano, strings.ToUpper(string(text))); err == nil {
-				out.addNanoTime(name, at)
-			} else {
+			at, err := time.Parse(time.RFC3339Nano, strings.ToUpper(string(text)))
+			if err != nil {
 				out.addMisfit(name)
+				return
 			}
+			if len(text) > len(localLayout) && belowNanoseconds().Match(text) {
+				out.noteLoss(name, "has more digits than nanoseconds, and is rounded down")
+			}
+			out.addNanoTime(name, at)
 		}
 	}
 	return &Type{Kind: KindString}, func(text []byte, out *Typed) {

@@ -85,6 +85,7 @@ func (y *protobufTyper) message(m protoreflect.MessageDescriptor, name string) (
 	for i := range steps {
 		f := fields.Get(i)
 		field := TypedField{Name: f.TextName(), Aliases: []string{fmt.Sprintf("%s#%d", m.FullName(), f.Number())}}
+		field.isCalled = func(n *renames, name string) bool { return n.callsProtobuf(f, name) }
 		field.Type, steps[i] = y.field(f)
 		typ.Fields = append(typ.Fields, field)
 	}

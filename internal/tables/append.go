@@ -8,7 +8,6 @@ import (
 
 	"github.com/quire-log/quire/internal/client/logs"
 	"github.com/quire-log/quire/internal/erase/erasedkeys"
-	"github.com/quire-log/quire/internal/serde"
 	"github.com/quire-log/quire/internal/tables/columns"
 	"github.com/quire-log/quire/internal/tables/datafile"
 	"github.com/quire-log/quire/internal/tables/iceberg"
@@ -29,23 +28,29 @@ type appender struct {
 }
 
 func (t *table) newDecoder() *decoder {
-	set := &columns.Set{Schemas: t.schemas, Sources: t.state.Sources, Dropped: t.redaction}
-	return &decoder{topic: t.name, state: &t.state, columns: set, openRegistry: t.Registry, subjects: map[string]bool{}}
+	set := &columns.Set{Schemas: t.schemas, Sources: t.state.Sources, Dropped: t.fields.redaction}
+	d := &decoder{topic: t.name, state: &t.state, columns: set, openRegistry: t.Registry, subjects: map[string]bool{}}
+	d.trusted = t.accepts && t.state.Stop.Registry
+	return d
 }
 
-// append commits the records that it could read, also if it then fails. keeps I1
+// append commits the records that it could read, also if the next one fails. keeps I1
 func (t *table) append(ctx context.Context, found *topic, slice time.Duration) (err error) {
+	if err := t.state.check(found); err != nil {
+		t.problems = append(t.problems, err)
+		return nil
+	}
 	if t.state.lag(found) == 0 {
 		return nil
 	}
-	if err := t.findFields(ctx, found); err != nil {
-		return err
-	}
 	a := &appender{table: t, decoder: t.newDecoder()}
 	defer func() { err = errors.Join(err, a.closeFile()) }()
-	failure := a.read(ctx, found, slice)
-	if a.broken {
-		return failure
+	mayWrite, failure := t.findFields(ctx, found, slice)
+	if mayWrite {
+		failure = t.state.noteTruncation(a.read(ctx, found, slice))
+	}
+	if a.broken || ctx.Err() != nil {
+		return errors.Join(failure, ctx.Err())
 	}
 	if err := a.endFile(ctx); err != nil {
 		return err
@@ -56,7 +61,13 @@ func (t *table) append(ctx context.Context, found *topic, slice time.Duration) (
 	}
 	t.done.Rows += a.rows
 	t.done.Flawed += a.flawed
-	return failure
+	if failure != nil {
+		t.stop.Registry = errors.Is(failure, errOtherRegistry)
+		t.note(failure)
+	} else if t.state.Truncated != "" {
+		t.problems = append(t.problems, t.state.check(found))
+	}
+	return nil
 }
 
 func (a *appender) read(ctx context.Context, found *topic, slice time.Duration) error {
@@ -74,29 +85,35 @@ func (a *appender) read(ctx context.Context, found *topic, slice time.Duration) 
 		if p.Last.End > found.starts[i] { // to see that it is still the same log
 			from = p.Last.End - 1
 		}
-		spans = append(spans, f.add(l, from, found.ends[i]))
+		read := f.add(l, from, found.ends[i])
+		read.fresh = p.Next
+		spans = append(spans, read)
 	}
-	began := time.Now()
+	began, s := time.Now(), &a.state
 	err := f.read(ctx, func() bool {
 		return (a.rows > 0 && time.Since(began) > slice) || (a.file != nil && a.file.Size() >= fileBytes)
 	})
-	for _, s := range spans {
-		p := &a.state.Partitions[s.Partition]
-		p.Next = max(p.Next, s.from)
+	for _, read := range spans {
+		p := &s.Partitions[read.Partition]
+		p.Next = max(p.Next, read.from)
+	}
+	s.CompleteMs = max(s.CompleteMs, a.done.Complete.UnixMilli())
+	if found.compacted && f.sawHole && s.MissedMs == 0 && a.Now().Sub(time.UnixMilli(s.CompleteMs)) > found.tombstonesStay {
+		s.MissedMs = s.CompleteMs
+	}
+	if s.lag(found) == 0 {
+		s.CompleteMs = a.Now().Add(-time.Since(began)).UnixMilli()
 	}
 	return err
 }
 
 func (a *appender) take(ctx context.Context, partition int32, r logs.Record) error {
 	p, offset := &a.state.Partitions[partition], int64(r.Offset)
-	isErased := a.erased.Erases(partition, erasedkeys.Position{Offset: r.Offset}, r.Key) // its leader may not know yet. keeps I6
 	if offset < p.Next {
-		if isErased || p.fits(r) {
-			return nil
-		}
-		return a.noteTruncation("%s-%d was truncated, and has another record at offset %d now", a.name, partition, offset)
+		return p.check(partition, r)
 	}
-	if r.Outcome != logs.Committed || isErased {
+	// A leader may not know the request yet. keeps I6
+	if r.Outcome != logs.Committed || a.erased.Erases(partition, erasedkeys.Position{Offset: r.Offset}, r.Key) {
 		return nil
 	}
 	row, err := a.decoder.decode(ctx, partition, r.Record)
@@ -107,7 +124,8 @@ func (a *appender) take(ctx context.Context, partition int32, r logs.Record) err
 		a.broken = true
 		return err
 	}
-	p.Next, p.Last, a.state.Started = offset+1, markOf(r), true
+	p.Next, p.Last = offset+1, markOf(r)
+	a.state.HasValues = a.state.HasValues || r.Value != nil
 	a.rows++
 	if row.Problem != nil {
 		a.flawed++
@@ -149,40 +167,4 @@ func (a *appender) closeFile() error {
 	}
 	a.file = nil
 	return file.Close()
-}
-
-var errAllFound = errors.New("all fields are found")
-
-// findFields reads ahead until each field to drop or set has occurred, because a misspelt one would remove nothing. keeps I8
-func (t *table) findFields(ctx context.Context, found *topic) error {
-	if t.redaction == nil || t.state.FieldsFound {
-		return nil
-	}
-	d, values := t.newDecoder(), 0
-	f := fetcher{cluster: t.Cluster, visit: func(_ int32, r logs.Record) error {
-		field := d.field(r.Record, false)
-		if r.Outcome != logs.Committed || len(field.Data) == 0 {
-			return nil
-		}
-		values++
-		if err := d.redact(ctx, &field); err != nil && !errors.Is(err, serde.ErrUnreadable) {
-			return err
-		}
-		if t.redaction.Unmatched() == "" {
-			return errAllFound
-		}
-		return nil
-	}}
-	for i, l := range found.logs {
-		f.add(l, t.state.Partitions[i].Next, found.ends[i])
-	}
-	err := f.read(ctx, nil)
-	switch {
-	case errors.Is(err, errAllFound):
-		t.state.FieldsFound = true
-		return nil
-	case err == nil && values > 0:
-		return stoppedf("no value was written, because %s. Correct --drop or --set", t.redaction.Unmatched())
-	}
-	return err
 }

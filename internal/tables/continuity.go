@@ -2,31 +2,38 @@ package tables
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 
+	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/client/logs"
+	"github.com/quire-log/quire/internal/tables/iceberg"
+	"github.com/quire-log/quire/internal/tiered/objectstore"
 	"github.com/quire-log/quire/internal/transfer"
 )
 
-// This file tells whether a log is still the one that a table has read, where its offsets do not. keeps I4
+// This file tells whether a log is still the one that a table has read. keeps I4
 
 func markOf(r logs.Record) mark {
 	return mark{End: int64(r.Offset) + 1, Epoch: r.LeaderEpoch, Timestamp: r.Timestamp, Bytes: len(r.Key) + len(r.Value)}
 }
 
-// fits reports whether the table has seen a record from its last row on, but below Next.
-func (p *position) fits(r logs.Record) bool {
-	if int64(r.Offset) >= p.Last.End {
-		return r.Outcome != logs.Committed
-	}
-	found := markOf(r)
-	found.Epoch = p.Last.Epoch
-	return r.Outcome == logs.Committed && found == p.Last
-}
+// A difference is a place at which a log is not the one that the table has read.
+type difference struct{ text string }
 
-func (t *table) noteTruncation(format string, args ...any) error {
-	t.state.Truncated = fmt.Sprintf(format, args...)
-	return t.state.checkIdentity(nil)
+func (d *difference) Error() string { return d.text }
+
+func differsf(format string, args ...any) error { return &difference{fmt.Sprintf(format, args...)} }
+
+// check takes a record from the last row on, but below Next. It returns a difference unless the table has seen it.
+func (p *position) check(partition int32, r logs.Record) error {
+	isLastRow, found := int64(r.Offset) < p.Last.End, markOf(r)
+	found.Epoch = p.Last.Epoch
+	if isLastRow != (r.Outcome == logs.Committed) || (isLastRow && found != p.Last) {
+		return differsf("partition %d has another record at offset %d", partition, r.Offset)
+	}
+	return nil
 }
 
 // checkEpoch finds a truncation after which compaction has removed the record at the offset of the last row.
@@ -36,56 +43,150 @@ func (t *table) checkEpoch(ctx context.Context, l transfer.Log, last mark, logSt
 	}
 	end, err := t.Cluster.EndOfEpoch(ctx, l, last.Epoch)
 	if err == nil && end >= 0 && end < last.End {
-		return t.noteTruncation("%s was truncated to offset %d", l, end)
+		return differsf("partition %d has other records from offset %d on", l.Partition, end)
 	}
 	return err
 }
 
-// accept moves the table past a gap. It gives it another topic of its name if that has the table's last records at the same offsets.
-func (t *table) accept(ctx context.Context, found *topic) error {
-	s := &t.state
-	if s.Truncated != "" {
-		return nil
-	}
-	if s.checkIdentity(found) != nil {
-		if err := t.compareLastRecords(ctx, found); err != nil {
-			return err
+// checkEnds returns a difference if a log is shorter than the table.
+func (s *state) checkEnds(ends []int64) error {
+	for i, p := range s.Partitions {
+		if i >= len(ends) {
+			return differsf("it lacks partition %d", i)
 		}
-		s.ClusterID, s.TopicID = found.clusterID, found.id
-		for i := range s.Partitions {
-			s.Partitions[i].Last.Epoch = -1
+		if p.Next > ends[i] {
+			return differsf("partition %d ends at offset %d, and the table at %d", i, ends[i], p.Next)
 		}
 	}
-	s.skipToStarts(found)
 	return nil
 }
 
-func (t *table) compareLastRecords(ctx context.Context, found *topic) error {
-	const differs = "the topic does not continue the table: %s. " + startAnew
-	if len(found.logs) < len(t.state.Partitions) {
-		return stoppedf(differs, "it has fewer partitions")
-	}
-	same := 0
-	f := fetcher{cluster: t.Cluster, visit: func(partition int32, r logs.Record) error {
-		if !t.state.Partitions[partition].fits(r) {
-			return stoppedf(differs, fmt.Sprintf("partition %d has another record at offset %d", partition, r.Offset))
-		}
-		same++
+// noteTruncation takes a difference of the table's own topic into the state, and returns any other error.
+func (s *state) noteTruncation(err error) error {
+	if d, differs := errors.AsType[*difference](err); differs {
+		s.Truncated = d.text
 		return nil
+	}
+	return err
+}
+
+// confirmEnds stores a truncation before the log can grow back. Only the high watermark is sure to stay ahead of the table.
+func (t *table) confirmEnds(ctx context.Context, found *topic) error {
+	if !t.state.isOf(found) || t.state.checkEnds(found.ends) == nil {
+		return nil
+	}
+	if len(found.logs) < len(t.state.Partitions) {
+		return client.Transientf("a broker does not know all partitions")
+	}
+	ends, err := found.bounds(ctx, t.Cluster, client.HighWatermark)
+	if err != nil {
+		return err
+	}
+	shorter := t.state.checkEnds(ends)
+	if shorter == nil {
+		return client.Transientf("the last stable offset is below the table's")
+	}
+	t.state.Truncated = shorter.Error()
+	return t.commit(ctx, iceberg.Change{})
+}
+
+// compareLastRecords returns how many partitions still have the record of their last row, or a difference.
+func (t *table) compareLastRecords(ctx context.Context, found *topic) (same int, _ error) {
+	if err := t.state.checkEnds(found.ends); err != nil {
+		return 0, err
+	}
+	f := fetcher{cluster: t.Cluster, visit: func(partition int32, r logs.Record) error {
+		same++
+		return t.state.Partitions[partition].check(partition, r)
 	}}
 	for i, p := range t.state.Partitions {
-		if p.Next > found.ends[i] {
-			return stoppedf(differs, fmt.Sprintf("partition %d ends at offset %d, and the table at %d", i, found.ends[i], p.Next))
+		if t.state.isOf(found) {
+			if err := t.checkEpoch(ctx, found.logs[i], p.Last, found.starts[i]); err != nil {
+				return 0, err
+			}
 		}
 		if p.Last.End > found.starts[i] {
 			f.add(found.logs[i], p.Last.End-1, p.Last.End)
 		}
 	}
-	if err := f.read(ctx, nil); err != nil {
+	err := f.read(ctx, nil)
+	return same, err
+}
+
+// accept takes the remedy for what has stopped the table. If nothing else has, that is to drop the damaged files.
+func (t *table) accept(ctx context.Context, found *topic) (err error) {
+	if !t.accepts || t.hasAccepted {
+		return nil
+	}
+	s := &t.state
+	var change iceberg.Change
+	switch {
+	case s.check(found) == nil && !s.Stop.Registry:
+		change.Removed, err = t.damagedFiles(ctx)
+	case found.exists && s.Truncated == "" && !s.isOf(found):
+		err = t.adopt(ctx, found)
+	}
+	if d, differs := errors.AsType[*difference](err); differs {
+		t.problems = append(t.problems, stoppedf("the topic does not continue the table: %s", d.text))
+		return nil
+	} else if err != nil {
 		return err
 	}
-	if same == 0 && t.state.Started {
-		return stoppedf(differs, "it has none of the table's last records")
+	if len(change.Removed) > 0 {
+		s.forgetStarts()
+	}
+	if s.isOf(found) {
+		s.skipToStarts(found)
+	}
+	err = t.commit(ctx, change)
+	t.hasAccepted = err == nil
+	return err
+}
+
+func (t *table) damagedFiles(ctx context.Context) (damaged []iceberg.File, _ error) {
+	for _, f := range t.stored.Files() {
+		if err := t.stored.CheckFile(ctx, f); objectstore.Damaged(err) {
+			damaged = append(damaged, f)
+		} else if err != nil {
+			return nil, err
+		}
+	}
+	return damaged, nil
+}
+
+// adopt gives the table another topic of its name, if that has the table's last records at the same offsets.
+func (t *table) adopt(ctx context.Context, found *topic) error {
+	if err := t.checkSuccessor(ctx, found); err != nil {
+		return err
+	}
+	s := &t.state
+	s.FormerIDs = append(s.FormerIDs, s.TopicID)
+	s.ClusterID, s.TopicID = found.clusterID, found.id
+	for i := range s.Partitions {
+		s.Partitions[i].Last.Epoch = -1
+	}
+	return nil
+}
+
+// checkSuccessor compares the rows of the newest file, if erasures or compaction have removed the last records.
+func (t *table) checkSuccessor(ctx context.Context, found *topic) error {
+	same, err := t.compareLastRecords(ctx, found)
+	if err != nil || same > 0 || !slices.ContainsFunc(t.state.Partitions, func(p position) bool { return p.Last.End > 0 }) {
+		return err
+	}
+	if files := t.stored.Files(); len(files) > 0 {
+		v := newVerifier(&Snapshot{t.name, t.stored, t.state}, t.Cluster)
+		v.topic, v.isOwn, v.isPartial = found, true, true
+		if err := v.compareFile(ctx, files[len(files)-1]); err != nil {
+			return err
+		}
+		if len(v.Problems) > 0 {
+			return differsf("%s", v.Problems[0])
+		}
+		same = int(v.Compared)
+	}
+	if same == 0 {
+		return differsf("it has none of the table's last records")
 	}
 	return nil
 }

@@ -17,10 +17,16 @@ var (
 	textType, binaryType = &serde.Type{Kind: serde.KindString}, &serde.Type{Kind: serde.KindBinary}
 
 	errNamesNoSchema = errors.New("the value cannot be decoded: it names no schema, although the topic has one")
+	errUnchangeable  = errors.New("a value cannot be changed")
+	errOtherRegistry = errors.New("the registry has none of the topic's schemas")
 )
 
-// numberBytesMax is the size of the longest key that may be a number.
-const numberBytesMax = 8
+const (
+	// numberBytesMax is the size of the longest key that may be a number.
+	numberBytesMax = 8
+	// Random bytes hardly ever name a schema id below likelyIDMax.
+	likelyIDMax = 1 << 20
+)
 
 // A decoder makes the rows of one pass. It notes in the state what it learns of the topic's values. keeps I7
 type decoder struct {
@@ -96,11 +102,14 @@ func (d *decoder) decode(ctx context.Context, partition int32, r *record.Record)
 	}
 	switch {
 	case err == nil:
+		if d.columns.Dropped != nil {
+			d.columns.Dropped.Blank(row.Decoded)
+		}
 		row.SchemaID, row.Problem = row.Decoded.SchemaID, row.Decoded.Loss
 		if row.Plan, err = d.columns.Plan(row.Decoded); err != nil {
 			row.Decoded, row.Problem = nil, err
 		}
-	case errors.Is(err, serde.ErrUnreadable) || errors.Is(err, errNamesNoSchema):
+	case errors.Is(err, serde.ErrUnreadable) || errors.Is(err, errNamesNoSchema) || errors.Is(err, errUnchangeable):
 		row.SchemaID, row.Problem = d.field(r, false).SchemaID(), err
 	default:
 		return nil, err
@@ -117,8 +126,9 @@ func (d *decoder) decodeKey(ctx context.Context, f serde.Field) (err error) {
 		return nil
 	}
 	// Other bytes can look like a schema id, and looking those up would soon be refused.
-	bySchema := !d.state.Raw && f.NeedsRegistry(serde.Auto)
-	if bySchema && f.Header == nil {
+	bySchema := f.NeedsRegistry(serde.Auto)
+	isLikely := f.Header != nil || (len(f.Data) != numberBytesMax && f.SchemaID() > 0 && f.SchemaID() < likelyIDMax)
+	if bySchema && !isLikely {
 		if bySchema, err = d.hasSubject(ctx, f); err != nil {
 			return err
 		}
@@ -159,9 +169,8 @@ func (d *decoder) redact(ctx context.Context, f *serde.Field) error {
 	switch {
 	case serde.IsUnavailable(err):
 		return client.Transient(errors.New(err.Error())) // without ErrUnreadable
-	case err != nil && !errors.Is(err, serde.ErrUnreadable):
-		return stoppedf("a value cannot be changed by %s: %v. A table that has rows cannot change these flags, so write a new one",
-			d.state.Content, err)
+	case err != nil && !errors.Is(err, serde.ErrUnreadable) && !errors.As(err, new(serde.RegistryError)):
+		return fmt.Errorf("%w: %w", errUnchangeable, err)
 	}
 	f.Data = data
 	return err
@@ -194,7 +203,7 @@ func (d *decoder) decodeValue(ctx context.Context, f serde.Field) (_ *serde.Type
 
 // asPlain gives text a string column, and other bytes a binary one. A table whose first value was bytes has only that.
 func (d *decoder) asPlain(value []byte) *serde.Typed {
-	isText := serde.IsText(value) || (d.state.Started && utf8.Valid(value))
+	isText := serde.IsText(value) || (d.state.HasValues && utf8.Valid(value))
 	d.plain = serde.Typed{Type: binaryType, Cells: append(d.plain.Cells[:0], serde.Cell{Bytes: value})}
 	if isText && !d.columns.HasBinaryValue() {
 		d.plain.Type = textType
@@ -223,7 +232,7 @@ func (d *decoder) read(ctx context.Context, f serde.Field) (*serde.Typed, error)
 	return value, mayPass(err)
 }
 
-// checkRegistry returns a StoppedError unless the registry has the topic's subject, or the last schema that the table has used.
+// checkRegistry fails unless the registry has the topic's subject, or the last schema that the table has used.
 func (d *decoder) checkRegistry(ctx context.Context, f serde.Field, unknown error) (err error) {
 	if !d.trusted {
 		if d.trusted, err = d.hasSubject(ctx, f); err != nil {
@@ -235,11 +244,12 @@ func (d *decoder) checkRegistry(ctx context.Context, f serde.Field, unknown erro
 			return mayPass(err)
 		}
 	}
-	switch {
-	case d.trusted:
+	if d.trusted {
 		return nil
-	case d.state.Started:
-		return stoppedf("a value cannot be decoded (%v), and the registry has none of the topic's schemas. Check --schema-registry", unknown)
 	}
-	return stoppedf("a value cannot be decoded (%v). Name its registry with --schema-registry, or store the bytes with --raw", unknown)
+	remedy := "store the bytes with --raw"
+	if d.state.HasValues {
+		remedy = "store such values as errors with --continue " + d.topic
+	}
+	return fmt.Errorf("%w (%v). Name the right one with --schema-registry, or %s", errOtherRegistry, unknown, remedy)
 }

@@ -1,13 +1,16 @@
 package tables
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"math"
 	"slices"
 
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/erase/erasedkeys"
+	"github.com/quire-log/quire/internal/serde"
 	"github.com/quire-log/quire/internal/tables/datafile"
 	"github.com/quire-log/quire/internal/tables/iceberg"
 	"github.com/quire-log/quire/internal/transfer"
@@ -16,21 +19,25 @@ import (
 // requestsFor returns the erase requests that concern a table, with ends that are offsets alone. An erasure from a later topic of the
 // same name is meant for that name, and so covers all rows.
 func requestsFor(ctx context.Context, c *transfer.Cluster, s *state, t *topic) (requests []*erasedkeys.Request, _ error) {
-	if t.exists && t.erasureStamp == "" {
+	if t.clusterID != s.ClusterID || (t.exists && t.erasureStamp == "") { // another cluster's erasures mean nothing here
 		return nil, nil
 	}
 	all, err := c.Erasures(ctx, t.broker(), t.name)
-	if !t.exists && err != nil && !isQuire(ctx, c, err) {
+	switch {
+	case client.IsDenied(err):
+		return nil, fmt.Errorf("listing the erase requests needs Read on topic %s", t.name)
+	case err != nil && !t.exists && !isQuire(ctx, c, err):
 		return nil, nil
-	} else if err != nil {
+	case err != nil:
 		return nil, err
 	}
 	isCurrent := t.exists && t.id == s.TopicID
 	for _, r := range all {
-		isOwn := idText(r.TopicID) == s.TopicID
+		id := idText(r.TopicID)
+		isOwn := id == s.TopicID || slices.Contains(s.FormerIDs, id)
 		switch {
 		case isOwn && s.Truncated == "":
-			byOffsets, err := inOffsets(ctx, c, r, t.logs, isCurrent)
+			byOffsets, err := inOffsets(ctx, c, r, t.logs, isCurrent && id == t.id)
 			if err != nil {
 				return nil, err
 			}
@@ -82,8 +89,21 @@ func (s *state) unapplied(requests []*erasedkeys.Request) []*erasedkeys.Request 
 	return slices.DeleteFunc(slices.Clone(requests), func(r *erasedkeys.Request) bool { return slices.Contains(s.Erased, r.ID) })
 }
 
-func erases(keys *erasedkeys.Set, p datafile.Place) bool {
-	return keys.Erases(p.Partition, erasedkeys.Position{Offset: erasedkeys.Offset(p.Offset)}, p.Key)
+// erases compares a row's key in each form by which quire erase finds it. A request has its bytes only if the topic still had it.
+func erases(ctx context.Context, keys *erasedkeys.Set, p datafile.Place) bool {
+	covers := func(key []byte) bool {
+		return keys.Erases(p.Partition, erasedkeys.Position{Offset: erasedkeys.Offset(p.Offset)}, key)
+	}
+	switch f := (serde.Field{Data: p.Key, IsKey: true}); {
+	case keys == nil || covers(p.Key):
+		return keys != nil
+	case p.KeyText != nil && !bytes.Equal(p.KeyText, p.Key):
+		return covers(p.KeyText) || covers(fmt.Appendf(nil, `"%s"`, p.KeyText))
+	case f.IsEncoded():
+		var none *serde.Registry
+		return slices.ContainsFunc(none.Decode(ctx, f, serde.Auto).Texts(), covers)
+	}
+	return false
 }
 
 // erase applies the topic's new requests. keeps I6
@@ -101,11 +121,23 @@ func (t *table) erase(ctx context.Context, found *topic) error {
 	if len(pending) == 0 {
 		return nil
 	}
+	if t.state.isOf(found) { // after a truncation, a request's offsets would miss rows
+		_, err := t.compareLastRecords(ctx, found)
+		if err := t.state.noteTruncation(err); err != nil {
+			return err
+		}
+		if t.state.Truncated != "" {
+			t.erasureStamp = ""
+			return t.erase(ctx, found)
+		}
+	}
 	change := iceberg.Change{ForgetsRows: true}
 	keys := erasedkeys.NewSet(pending...)
 	for _, f := range t.stored.Files() {
-		if err := t.eraseFrom(ctx, f, keys, &change); err != nil {
-			return err
+		if failure := t.eraseFrom(ctx, f, keys, &change); failure != nil {
+			if err := t.noteIfDamaged(ctx, failure, f); err != nil {
+				return err
+			}
 		}
 	}
 	// It is needed even without a change: what a failed commit has uploaded can be deleted only after a later one.
@@ -121,6 +153,9 @@ func (t *table) erase(ctx context.Context, found *topic) error {
 	before, _ := iceberg.Totals(change.Removed)
 	after, _ := iceberg.Totals(change.Added)
 	t.done.Erased += before - after
+	if len(t.damaged) > 0 {
+		return nil
+	}
 	t.state.Erased = nil
 	for _, r := range requests {
 		t.state.Erased = append(t.state.Erased, r.ID)
@@ -151,7 +186,7 @@ func (t *table) eraseFrom(ctx context.Context, f iceberg.File, keys *erasedkeys.
 		}
 		leftOut[i] = make([]bool, len(places))
 		for row, p := range places {
-			leftOut[i][row] = erases(keys, p)
+			leftOut[i][row] = erases(ctx, keys, p)
 			isHit = isHit || leftOut[i][row]
 		}
 	}
@@ -166,6 +201,8 @@ func (t *table) eraseFrom(ctx context.Context, f iceberg.File, keys *erasedkeys.
 		}
 		return nil
 	})
-	change.Removed, change.Added = append(change.Removed, f), append(change.Added, rest...)
+	if err == nil {
+		change.Removed, change.Added = append(change.Removed, f), append(change.Added, rest...)
+	}
 	return err
 }

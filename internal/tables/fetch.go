@@ -22,6 +22,7 @@ const fetchBytes, partitionBytes = 4 << 20, 1 << 20
 type span struct {
 	transfer.Log
 	from, end int64
+	fresh     int64 // the first offset that is read for the first time
 }
 
 // A fetcher reads spans of one topic. It visits the records of aborted transactions too.
@@ -30,10 +31,12 @@ type fetcher struct {
 	spans   []*span
 	visit   func(partition int32, r logs.Record) error
 	buffer  []byte
+	// sawHole means that a fresh offset had no record, as after compaction or an erasure.
+	sawHole bool
 }
 
 func (f *fetcher) add(l transfer.Log, from, end int64) *span {
-	s := &span{l, from, end}
+	s := &span{l, from, end, from}
 	if from < end {
 		f.spans = append(f.spans, s)
 	}
@@ -113,7 +116,20 @@ func (f *fetcher) take(s *span, got kmsg.FetchResponseTopicPartition) (err error
 	if _, err := record.FirstEntry(got.RecordBatches); errors.Is(err, io.ErrUnexpectedEOF) || got.LastStableOffset <= s.from {
 		return nil
 	}
+	f.sawHole = f.sawHole || hasHole(got.RecordBatches, max(s.from, s.fresh))
 	stable := logs.Span{TopicPartition: s.TopicPartition, From: s.from, End: min(s.end, got.LastStableOffset)}
-	s.from, err = logs.Visit(got, got.LastStableOffset, stable, func(r logs.Record) error { return f.visit(s.Partition, r) })
+	s.from, err = logs.Visit(got, got.LastStableOffset, record.DefaultDecompressMax, stable, func(r logs.Record) error {
+		return f.visit(s.Partition, r)
+	})
 	return err
+}
+
+func hasHole(batches []byte, from int64) bool {
+	for {
+		e, err := record.FirstEntry(batches)
+		if err != nil || (int64(e.LastOffset()) >= from && transfer.ShowsGap(e, from, true)) {
+			return err == nil
+		}
+		from, batches = max(from, int64(e.LastOffset())+1), batches[len(e):]
+	}
 }

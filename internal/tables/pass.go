@@ -2,59 +2,52 @@ package tables
 
 import (
 	"context"
-	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/erase/erasedkeys"
-	"github.com/quire-log/quire/internal/serde"
 	"github.com/quire-log/quire/internal/tables/columns"
 	"github.com/quire-log/quire/internal/tables/iceberg"
 	"github.com/quire-log/quire/internal/tiered/objectstore"
-	"github.com/quire-log/quire/internal/transfer"
 )
 
 // tidyInterval is how often a pass also deletes unused objects, and reads the erase requests although their stamp is the same.
 const tidyInterval = 5 * time.Minute
-
-// GroupPrefix begins the name of the consumer group that shows the offsets of a store's tables.
-const GroupPrefix = "quire-table-"
-
-// GroupOf returns the name of that group.
-func GroupOf(store objectstore.Atomic) string {
-	sum := sha256.Sum256([]byte(store.Location()))
-	return fmt.Sprintf("%s%x", GroupPrefix, sum[:4])
-}
 
 // A table is the work on one topic. It belongs to one goroutine.
 type table struct {
 	*Options
 	name string
 	loaded
-	// accepts means that the next pass that succeeds goes past a gap, or on with another copy of the topic.
-	accepts bool
+	// accepts means that the user has accepted what has stopped the table. It ends when the table has caught up.
+	accepts     bool
+	hasAccepted bool // in an earlier pass
 	// isConfirmed means that Start has seen what the options' Keep removes.
 	isConfirmed bool
+	fields      fieldSearch
 	done        Progress // by this process
+
+	// The current pass goes on after these. Only the table can show its stop, while the topic shows the other problems.
+	problems []error
+	stop     stop
+	damaged  []string // the keys of files
 }
 
 // loaded is what a table forgets after a failure. keeps I2
 type loaded struct {
-	stored    *iceberg.Table // nil if it is not loaded
-	state     state
-	schemas   []iceberg.Schema
-	redaction *serde.Redaction
+	stored  *iceberg.Table // nil if it is not loaded
+	state   state
+	schemas []iceberg.Schema
 
 	tidied       time.Time
 	erasureStamp string
 	erased       *erasedkeys.Set // by offsets alone; it has the requests that may cover what the table has not read
-	announced    []int64         // the group's offsets
+	announced    string          // what the group has
 }
 
 // load returns iceberg.ErrNoTable if there is none yet.
@@ -87,48 +80,42 @@ func (t *table) commit(ctx context.Context, c iceberg.Change) error {
 }
 
 // pass does all that is due. It reads for about slice, and returns the topic as it found it.
-func (t *table) pass(ctx context.Context, slice time.Duration) (found *topic, err error) {
-	defer func() {
-		if err != nil {
-			t.loaded = loaded{}
-		}
-	}()
+func (t *table) pass(ctx context.Context, slice time.Duration) (*topic, error) {
+	t.problems, t.stop, t.damaged = nil, stop{}, nil
+	found, err := t.takeSteps(ctx, slice)
+	if found != nil {
+		t.done.Lag, t.done.Deleted = t.state.lag(found), !found.exists
+	}
+	err = errors.Join(append(t.problems, err)...)
+	if err != nil {
+		t.loaded = loaded{}
+	}
+	return found, err
+}
+
+// takeSteps ends at an error after which the state may differ from the stored one. What stops the rows does not stop their removal.
+func (t *table) takeSteps(ctx context.Context, slice time.Duration) (*topic, error) {
 	if err := t.load(ctx); err != nil && !errors.Is(err, iceberg.ErrNoTable) {
 		return nil, err
 	}
-	if found, err = describe(ctx, t.Cluster, t.name); err != nil || (t.stored == nil && !found.exists) {
+	found, err := describe(ctx, t.Cluster, t.name)
+	if err != nil || (t.stored == nil && !found.exists) {
 		return found, err
 	}
-	if err := t.prepare(ctx, found); err != nil {
-		return found, err
+	for _, step := range []func(context.Context, *topic) error{
+		t.prepare, t.accept, t.confirmEnds, t.erase, t.expire,
+		func(ctx context.Context, found *topic) error { return t.append(ctx, found, slice) },
+		t.merge, t.finish, t.announce,
+	} {
+		if err := step(ctx, found); err != nil {
+			return found, err
+		}
 	}
-	if found.clusterID != t.state.ClusterID { // that cluster's erasures mean nothing here
-		return found, errors.Join(t.state.check(found), t.keepUp(ctx))
-	}
-	if err := t.erase(ctx, found); err != nil {
-		return found, err
-	}
-	if err := t.expire(ctx); err != nil {
-		return found, err
-	}
-	failure := t.state.check(found)
-	if failure == nil && found.exists {
-		failure = t.append(ctx, found, slice)
-	}
-	if failure != nil && !IsStopped(failure) {
-		return found, failure
-	}
-	if err := t.keepUp(ctx); err != nil {
-		return found, err
-	}
-	if found.exists && t.state.checkIdentity(found) == nil {
-		return found, errors.Join(failure, t.announce(ctx))
-	}
-	return found, failure
+	return found, nil
 }
 
 // prepare creates the table, or stores what the options and the topic change of it.
-func (t *table) prepare(ctx context.Context, found *topic) (err error) {
+func (t *table) prepare(ctx context.Context, found *topic) error {
 	if err := t.checkOptions(); err != nil {
 		return err
 	}
@@ -136,6 +123,8 @@ func (t *table) prepare(ctx context.Context, found *topic) (err error) {
 	if t.stored == nil {
 		t.stored, t.schemas = iceberg.New(t.Store, t.name), []iceberg.Schema{columns.FirstSchema()}
 		*s = state{Format: stateFormat, ClusterID: found.clusterID, TopicID: found.id, CreatedMs: t.Now().UnixMilli()}
+		s.CompleteMs = s.CreatedMs
+		s.skipToStarts(found)
 	}
 	if t.Keep != 0 {
 		s.setKeep(t.Keep)
@@ -143,27 +132,46 @@ func (t *table) prepare(ctx context.Context, found *topic) (err error) {
 	if !t.Content.isZero() && t.Content.String() != s.Content.String() {
 		s.Content, s.FieldsFound = t.Content, false
 	}
-	if t.redaction == nil && s.redacts() {
-		if t.redaction, err = serde.ParseRedaction(s.Drop, s.Set); err != nil {
-			return err
-		}
-		t.redaction.DropsRequired = true
-	}
-	if t.accepts && found.exists {
-		if err := t.accept(ctx, found); err != nil {
-			return err
-		}
-	}
-	if found.exists && s.check(found) == nil {
+	if s.isOf(found) {
 		s.Compacted = s.Compacted || found.compacted
-		s.skipToStarts(found)
+		s.Partitions = append(s.Partitions, make([]position, max(len(found.logs)-len(s.Partitions), 0))...)
+	}
+	if err := t.fields.follow(s.Content); err != nil {
+		return err
+	}
+	return t.commit(ctx, iceberg.Change{})
+}
+
+// note lets the pass go on after a problem of the table's own. Unless that may pass by itself, the table stores it.
+func (t *table) note(problem error) {
+	if !client.IsTransient(problem) {
+		problem = &StoppedError{problem.Error()}
+		if t.stop.Text == "" {
+			t.stop.Text = problem.Error()
+		}
+	}
+	t.problems = append(t.problems, problem)
+}
+
+// finish stores why the table is stopped, and deletes what is no longer used.
+func (t *table) finish(ctx context.Context, found *topic) error {
+	if t.stop.Text != "" || len(t.problems) == 0 { // otherwise the pass has not shown whether the last stop still applies
+		t.state.Stop = t.stop
+	}
+	if len(t.problems) == 0 && t.state.lag(found) == 0 {
+		t.accepts = false
 	}
 	if err := t.commit(ctx, iceberg.Change{}); err != nil {
 		return err
 	}
-	t.accepts = false
-	return nil
+	if !t.isTidyDue() && !t.Once {
+		return nil
+	}
+	t.tidied, t.announced = t.Now(), "" // a group's offsets expire unless they are committed again
+	return t.stored.Tidy(ctx)
 }
+
+func (t *table) isTidyDue() bool { return t.Now().Sub(t.tidied).Abs() >= tidyInterval }
 
 // An OptionError means that the options do not go with a table.
 type OptionError struct{ text string }
@@ -183,7 +191,7 @@ func (t *table) checkOptions() error {
 		return NeedsKeep(t.Store)
 	case !t.isConfirmed && t.shortening() != "":
 		return &OptionError{fmt.Sprintf("--keep would remove %s. Start the command again to confirm that", t.shortening())}
-	case t.state.Started && !t.Content.isZero() && t.Content.String() != had:
+	case t.state.HasValues && !t.Content.isZero() && t.Content.String() != had:
 		if had == "" {
 			had = "all fields"
 		}
@@ -207,31 +215,26 @@ func (t *table) shortening() string {
 	return fmt.Sprintf("%s of table %s", units.Count(rows-anyway, "row"), t.name)
 }
 
-// announce copies the table's offsets to its group. quire erase finds the table by them.
-func (t *table) announce(ctx context.Context) error {
-	g := transfer.Group{Name: GroupOf(t.Store)}
-	var offsets []int64
-	for i, p := range t.state.Partitions {
-		offsets = append(offsets, p.Next)
-		g.Offsets = append(g.Offsets, transfer.GroupOffset{Topic: t.name, Partition: int32(i), Offset: p.Next, Metadata: t.Store.Location()})
+// noteIfDamaged follows a failure to read files. It returns that unless it finds a damaged one, which then stops only its own work.
+func (t *table) noteIfDamaged(ctx context.Context, failure error, files ...iceberg.File) error {
+	for _, f := range files {
+		err := t.stored.CheckFile(ctx, f)
+		if !objectstore.Damaged(err) {
+			continue
+		}
+		if !slices.Contains(t.damaged, f.Key) {
+			t.damaged = append(t.damaged, f.Key)
+			t.note(withRemedy(t.name, err))
+		}
+		failure = nil
 	}
-	if slices.Equal(offsets, t.announced) {
-		return nil
-	}
-	t.announced = offsets
-	return client.Needs(t.Cluster.SetOffsets(ctx, g, ""), "Read on group "+g.Name)
+	return failure
 }
 
-// Find returns the stores that have a table of a topic, as far as the groups that the caller may describe show them.
-func Find(ctx context.Context, direct *client.Direct, topic string) (locations []string, _ error) {
-	c := &transfer.Cluster{Direct: direct, ChoosesGroup: func(name string) bool { return strings.HasPrefix(name, GroupPrefix) }}
-	v, err := c.AnyBroker().View(ctx, topic)
-	if err != nil {
-		return nil, err
+// withRemedy takes the result of checking files.
+func withRemedy(table string, err error) error {
+	if !objectstore.Damaged(err) {
+		return err
 	}
-	groups, err := c.GroupOffsets(ctx, v.Addresses(), []transfer.Log{{TopicPartition: client.TopicPartition{Topic: topic}}}, false)
-	for _, g := range groups {
-		locations = append(locations, g.Offsets[0].Metadata)
-	}
-	return locations, err
+	return fmt.Errorf("%w. Restore the file, or add --continue %s to go on without the rows of all damaged files", err, table)
 }

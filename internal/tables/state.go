@@ -16,7 +16,7 @@ const Forever time.Duration = -1
 // stateFormat is raised when an earlier release would misread the state.
 const stateFormat = 1
 
-// Content says what the rows of a table have. It is fixed once there are rows.
+// Content says what the rows of a table have. It is fixed once a row has a value.
 type Content struct {
 	Drop []string `json:"drop,omitempty"`
 	Set  []string `json:"set,omitempty"`
@@ -44,17 +44,18 @@ func (c Content) String() string {
 
 // state is what a table's metadata stores for its writer.
 type state struct {
-	Format    int    `json:"format"`
-	ClusterID string `json:"cluster_id"`
-	TopicID   string `json:"topic_id"`
-	CreatedMs int64  `json:"created_ms"`
-	KeepMs    int64  `json:"keep_ms"` // negative: forever
-	Compacted bool   `json:"compacted,omitempty"`
+	Format    int      `json:"format"`
+	ClusterID string   `json:"cluster_id"`
+	TopicID   string   `json:"topic_id"`
+	FormerIDs []string `json:"former_ids,omitempty"` // of the topics that it has continued
+	CreatedMs int64    `json:"created_ms"`
+	KeepMs    int64    `json:"keep_ms"` // negative: forever
+	Compacted bool     `json:"compacted,omitempty"`
 	Content
 
 	Partitions []position       `json:"partitions"`
 	Sources    map[int][]string `json:"sources,omitempty"` // see columns.Set
-	Started    bool             `json:"started,omitempty"` // it has had rows
+	HasValues  bool             `json:"has_values,omitempty"`
 	// FieldsFound means that each field of Content has occurred.
 	FieldsFound bool `json:"fields_found,omitempty"`
 	// HasSchema means that the values should name a schema, and HasPlain that the first one rightly did not.
@@ -66,6 +67,25 @@ type state struct {
 	Erased []string `json:"erased,omitempty"` // the ids of the requests that are applied
 	// Truncated says where the topic has lost records that the table has. The topic does not show that for long.
 	Truncated string `json:"truncated,omitempty"`
+	Stop      stop   `json:"stop,omitzero"`
+
+	// CompleteMs is a time before which the table has read all records. It is updated only together with the offsets.
+	CompleteMs int64 `json:"complete_ms"`
+	// MissedMs, unless it is 0, is the first time after which compaction may have removed a tombstone before the table had read it.
+	MissedMs int64 `json:"missed_ms,omitempty"`
+}
+
+// A stop is why the last pass could not do all its work.
+type stop struct {
+	Text     string `json:"text"`
+	Registry bool   `json:"registry,omitempty"` // it has none of the topic's schemas
+}
+
+// forgetStarts follows the removal of rows whose offsets are not known.
+func (s *state) forgetStarts() {
+	for i := range s.Partitions {
+		s.Partitions[i].Start = s.Partitions[i].Next
+	}
 }
 
 // A position is how far a table has one partition.

@@ -4,11 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/erase/erasedkeys"
 	"github.com/quire-log/quire/internal/kmeta"
@@ -19,6 +23,7 @@ import (
 type topic struct {
 	name, clusterID, id string
 	exists, compacted   bool
+	tombstonesStay      time.Duration
 	erasureStamp        string // changes with its erase requests; "" if there are none
 	logs                []transfer.Log
 	starts, ends        []int64 // an end is the last stable offset
@@ -65,10 +70,11 @@ func (t *topic) bounds(ctx context.Context, c *transfer.Cluster, b client.Bound)
 }
 
 func (t *topic) readConfigs(ctx context.Context, c *transfer.Cluster) error {
-	const policyConfig = "cleanup.policy"
+	const policyConfig, tombstonesConfig = "cleanup.policy", "delete.retention.ms"
+	names := []string{policyConfig, tombstonesConfig, erasedkeys.StampConfig}
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.Resources = []kmsg.DescribeConfigsRequestResource{
-		{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: t.name, ConfigNames: []string{policyConfig, erasedkeys.StampConfig}},
+		{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: t.name, ConfigNames: names},
 	}
 	resp, err := client.Ask[*kmsg.DescribeConfigsResponse](ctx, c.Direct, t.broker(), req)
 	if err != nil {
@@ -83,6 +89,12 @@ func (t *topic) readConfigs(ctx context.Context, c *transfer.Cluster) error {
 			case config.Value == nil:
 			case config.Name == policyConfig:
 				t.compacted = strings.Contains(*config.Value, "compact")
+			case config.Name == tombstonesConfig:
+				ms, err := strconv.ParseInt(*config.Value, 10, 64)
+				if err != nil {
+					return fmt.Errorf("%s: %w", tombstonesConfig, err)
+				}
+				t.tombstonesStay = time.Duration(min(ms, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
 			case config.Name == erasedkeys.StampConfig:
 				t.erasureStamp = *config.Value
 			}
@@ -111,34 +123,34 @@ func IsStopped(err error) bool { return errors.As(err, new(*StoppedError)) }
 
 const startAnew = "The table keeps its rows. To get the topic's records, write a new table to another URL"
 
-// checkIdentity returns a StoppedError unless the topic is the table's own. keeps I4
-func (s *state) checkIdentity(t *topic) error {
+// isOf reports whether the topic is the one that the table has read, as far as its id shows.
+func (s *state) isOf(t *topic) bool {
+	return t.exists && t.clusterID == s.ClusterID && t.id == s.TopicID && s.Truncated == ""
+}
+
+// check returns a StoppedError unless the table can go on with the topic, as far as its id and its offsets show. keeps I4
+func (s *state) check(t *topic) error {
+	const truncated = "the topic was truncated, and has lost records that the table has: %s. " + startAnew
 	const ifSame = ". If the topic is a standby's copy or a restore, with the same offsets, add --continue %[1]s"
 	switch {
 	case s.Truncated != "":
-		return stoppedf("%s, so the table has rows that the topic has lost. "+startAnew, s.Truncated)
+		return stoppedf(truncated, s.Truncated)
 	case t.clusterID != s.ClusterID:
 		return stoppedf("the table has topic %s of cluster %s, and this is cluster %s. Check --bootstrap-server"+ifSame,
 			t.name, s.ClusterID, t.clusterID)
-	case t.exists && t.id != s.TopicID:
+	case !t.exists:
+		return nil
+	case t.id != s.TopicID:
 		return stoppedf("topic %s was deleted and created again. "+startAnew+ifSame, t.name)
 	}
-	return nil
-}
-
-// check returns a StoppedError unless the table can go on with the topic, as far as its offsets show. keeps I4
-func (s *state) check(t *topic) error {
-	if err := s.checkIdentity(t); err != nil {
-		return err
+	if err := s.checkEnds(t.ends); err != nil {
+		return stoppedf(truncated, err)
 	}
 	for i, l := range t.logs {
-		switch next := s.position(i).Next; {
-		case next > t.ends[i]:
-			return stoppedf("%s was truncated: it ends at offset %d, and the table at %d. "+startAnew, l, t.ends[i], next)
-		case next < t.starts[i] && s.Started:
-			return stoppedf("offsets %d to %d of %s were deleted before the table got them. To go on without them, add --continue %s. "+
+		if next := s.position(i).Next; next < t.starts[i] {
+			return stoppedf("%s has lost %s from %d on before the table got them. To go on without them, add --continue %s. "+
 				"To prevent that, give the topic a longer retention, or add the table's group to its retention.hold.groups",
-				next, t.starts[i]-1, l, t.name)
+				l, units.Count(t.starts[i]-next, "offset"), next, t.name)
 		}
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 
 	"github.com/quire-log/quire/internal/tables/datafile"
 	"github.com/quire-log/quire/internal/tables/iceberg"
+	"github.com/quire-log/quire/internal/tiered/objectstore"
 )
 
 const (
@@ -17,30 +18,21 @@ const (
 	mergedPartOfKeep = 10
 )
 
-func (t *table) isTidyDue() bool { return t.Now().Sub(t.tidied).Abs() >= tidyInterval }
-
-// keepUp removes old rows, merges small files, and deletes what is no longer used.
-func (t *table) keepUp(ctx context.Context) error {
-	if err := t.expire(ctx); err != nil {
-		return err
-	}
+// merge ends at a damaged file.
+func (t *table) merge(ctx context.Context, _ *topic) error {
 	for {
 		files := nextMerge(t.stored.Files(), t.state.keep())
 		if files == nil {
-			break
+			return nil
 		}
-		if err := t.merge(ctx, files); err != nil {
+		merged, err := t.join(ctx, files)
+		if err != nil {
+			return t.noteIfDamaged(ctx, fmt.Errorf("merging files: %w", err), files...)
+		}
+		if err := t.commit(ctx, iceberg.Change{Added: merged, Removed: files}); err != nil {
 			return err
 		}
 	}
-	if !t.isTidyDue() && !t.Once {
-		return nil
-	}
-	if err := t.commit(ctx, iceberg.Change{}); err != nil {
-		return err
-	}
-	t.tidied, t.announced = t.Now(), nil // a group's offsets expire unless they are committed again
-	return t.stored.Tidy(ctx)
 }
 
 // nextMerge returns the first files that are worth merging, or nil. None has most of their rows, so a row is rewritten only as often
@@ -65,14 +57,14 @@ func nextMerge(files []iceberg.File, keep time.Duration) []iceberg.File {
 	return nil
 }
 
-func (t *table) merge(ctx context.Context, files []iceberg.File) error {
+func (t *table) join(ctx context.Context, files []iceberg.File) ([]iceberg.File, error) {
 	whole := files[0]
 	for _, f := range files {
 		if f.Last.After(whole.Last) {
 			whole.Last = f.Last
 		}
 	}
-	merged, err := t.rewrite(ctx, whole, func(w *datafile.Writer) error {
+	return t.rewrite(ctx, whole, func(w *datafile.Writer) error {
 		for _, f := range files {
 			groups, err := datafile.Open(ctx, t.stored, f)
 			for i := 0; i < len(groups) && err == nil; i++ {
@@ -84,10 +76,6 @@ func (t *table) merge(ctx context.Context, files []iceberg.File) error {
 		}
 		return nil
 	})
-	if err != nil {
-		return fmt.Errorf("merging files: %w", err)
-	}
-	return t.commit(ctx, iceberg.Change{Added: merged, Removed: files})
 }
 
 // rewrite uploads a file with the schema, the order and the times of another, unless it gets no rows.
@@ -112,30 +100,30 @@ func expiredFiles(files []iceberg.File, keep time.Duration, now time.Time) []ice
 	return files[:n]
 }
 
-func (t *table) expire(ctx context.Context) error {
+func (t *table) expire(ctx context.Context, _ *topic) error {
 	files := expiredFiles(t.stored.Files(), t.state.keep(), t.Now())
 	if len(files) == 0 {
 		return nil
 	}
 	for _, f := range files {
-		err := eachGroup(ctx, t.stored, f, len(t.state.Partitions), func(_ datafile.Group, places []datafile.Place) error {
+		err := eachGroup(ctx, t.stored, f, len(t.state.Partitions), func(places []datafile.Place) error {
 			for _, p := range places {
 				start := &t.state.Partitions[p.Partition].Start
 				*start = max(*start, p.Offset+1)
 			}
 			return nil
 		})
-		if err != nil {
+		if err != nil && !objectstore.Damaged(t.stored.CheckFile(ctx, f)) {
 			return err
+		} else if err != nil {
+			t.state.forgetStarts()
 		}
 	}
 	return t.commit(ctx, iceberg.Change{Removed: files})
 }
 
 // eachGroup visits the row groups of a file whose rows are of that many partitions.
-func eachGroup(
-	ctx context.Context, t *iceberg.Table, f iceberg.File, partitions int, visit func(datafile.Group, []datafile.Place) error,
-) error {
+func eachGroup(ctx context.Context, t *iceberg.Table, f iceberg.File, partitions int, visit func([]datafile.Place) error) error {
 	groups, err := datafile.Open(ctx, t, f)
 	if err != nil {
 		return err
@@ -150,7 +138,7 @@ func eachGroup(
 				return fmt.Errorf("%s is damaged: it has a row of partition %d", f.Key, p.Partition)
 			}
 		}
-		if err := visit(g, places); err != nil {
+		if err := visit(places); err != nil {
 			return err
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/client/logs"
 	"github.com/quire-log/quire/internal/erase/erasedkeys"
+	"github.com/quire-log/quire/internal/serde"
 	"github.com/quire-log/quire/internal/tables/columns"
 	"github.com/quire-log/quire/internal/tables/datafile"
 	"github.com/quire-log/quire/internal/tables/iceberg"
@@ -35,27 +36,30 @@ type verifier struct {
 	cluster *transfer.Cluster
 	topic   *topic
 	isOwn   bool // the topic is the table's, so it can be compared
-	erased  *erasedkeys.Set
+	// isPartial means that only some rows are compared, so that a record may lack one.
+	isPartial bool
+	erased    *erasedkeys.Set
 
 	next       []int64 // of each partition: the offsets below it are done
 	erasedRows int64
 }
 
-// Verify reads every page of the table. It checks that each committed record has one row with its offset, timestamp and key, that no
+func newVerifier(s *Snapshot, c *transfer.Cluster) *verifier {
+	return &verifier{Snapshot: s, cluster: c, next: make([]int64, len(s.state.Partitions))}
+}
+
+// Verify reads every file of the table. It checks that each committed record has one row with its offset, timestamp and key, that no
 // other row exists unless the topic may have deleted its record, and that no erased key is left.
 func (s *Snapshot) Verify(ctx context.Context, c *transfer.Cluster) (Verdict, error) {
-	v := &verifier{Snapshot: s, cluster: c, next: make([]int64, len(s.state.Partitions))}
+	v := newVerifier(s, c)
 	if err := c.Retry(ctx, nil, func() error { return v.askCluster(ctx) }); err != nil {
 		return v.Verdict, err
 	}
 	for _, f := range s.stored.Files() {
-		err := eachGroup(ctx, s.stored, f, len(v.next), func(g datafile.Group, places []datafile.Place) error {
-			if err := g.Check(); err != nil {
-				return err
-			}
-			return v.compareRows(ctx, places)
-		})
-		if err != nil {
+		if err := s.stored.CheckFile(ctx, f); err != nil {
+			return v.Verdict, withRemedy(s.name, err)
+		}
+		if err := v.compareFile(ctx, f); err != nil {
 			return v.Verdict, err
 		}
 	}
@@ -87,19 +91,12 @@ func (v *verifier) askCluster(ctx context.Context) (err error) {
 	if v.topic, err = describe(ctx, v.cluster, v.name); err != nil {
 		return err
 	}
-	var requests []*erasedkeys.Request
-	if v.topic.clusterID == v.state.ClusterID {
-		if requests, err = requestsFor(ctx, v.cluster, &v.state, v.topic); err != nil {
-			return err
-		}
+	requests, err := requestsFor(ctx, v.cluster, &v.state, v.topic)
+	if err != nil {
+		return err
 	}
-	v.erased, v.isOwn = erasedkeys.NewSet(requests...), v.topic.exists && v.state.checkIdentity(v.topic) == nil
-	if err := v.state.check(v.topic); err != nil {
-		v.notef("%v", err)
-	}
-	if pending := v.state.unapplied(requests); len(pending) > 0 {
-		v.notef("it has not applied %s: run quire table run", units.Count(int64(len(pending)), "erase request"))
-	}
+	v.erased, v.Problems = erasedkeys.NewSet(requests...), v.problems(v.topic, requests)
+	v.isOwn = v.state.isOf(v.topic) && len(v.topic.logs) >= len(v.next)
 	if v.isOwn {
 		v.Lag = v.state.lag(v.topic)
 	}
@@ -112,11 +109,18 @@ type stretch struct {
 	end  int64
 }
 
+func (v *verifier) compareFile(ctx context.Context, f iceberg.File) error {
+	return eachGroup(ctx, v.stored, f, len(v.next), func(places []datafile.Place) error { return v.compareRows(ctx, places) })
+}
+
 func (v *verifier) compareRows(ctx context.Context, places []datafile.Place) error {
 	stretches := map[int32]*stretch{}
 	for _, p := range places {
 		s := stretches[p.Partition]
 		if s == nil {
+			if v.isPartial {
+				v.next[p.Partition] = p.Offset
+			}
 			s = &stretch{end: v.next[p.Partition]}
 			stretches[p.Partition] = s
 		}
@@ -124,7 +128,7 @@ func (v *verifier) compareRows(ctx context.Context, places []datafile.Place) err
 		switch {
 		case p.Offset < s.end || p.Offset >= v.state.Partitions[p.Partition].Next:
 			v.notef("the row at offset %d of partition %d is there twice, or out of order", p.Offset, p.Partition)
-		case erases(v.erased, p):
+		case erases(ctx, v.erased, p):
 			v.erasedRows++
 		default:
 			s.rows, s.end = append(s.rows, p), p.Offset+1
@@ -142,7 +146,7 @@ func (v *verifier) compare(ctx context.Context, stretches map[int32]*stretch) er
 			if err != nil {
 				return err
 			}
-			v.topic, v.isOwn = found, found.id == v.topic.id
+			v.topic, v.isOwn = found, found.id == v.topic.id && len(found.logs) >= len(v.next)
 		}
 		isRepeated = true
 		return v.read(ctx, stretches)
@@ -179,7 +183,7 @@ func (v *verifier) read(ctx context.Context, stretches map[int32]*stretch) error
 // passRowsBelow goes past rows whose records the topic has not sent.
 func (v *verifier) passRowsBelow(s *stretch, offset int64) {
 	for ; len(s.rows) > 0 && s.rows[0].Offset < offset; s.rows = s.rows[1:] {
-		if !v.state.Compacted && !v.topic.compacted {
+		if !v.state.Compacted && !v.topic.compacted && !v.isPartial {
 			v.notef("the topic has no record for the row at offset %d of partition %d", s.rows[0].Offset, s.rows[0].Partition)
 		}
 	}
@@ -189,7 +193,10 @@ func (v *verifier) compareRecord(partition int32, r logs.Record, s *stretch) {
 	offset := int64(r.Offset)
 	v.passRowsBelow(s, offset)
 	if len(s.rows) == 0 || s.rows[0].Offset > offset {
-		if r.Outcome == logs.Committed && !erases(v.erased, datafile.Place{Partition: partition, Offset: offset, Key: r.Key}) {
+		at := erasedkeys.Position{Offset: r.Offset}
+		// An erasure by a key's text can reach a row, and not its record, if quire erase lacks the registry.
+		mayBeErased := v.erased.Erases(partition, at, r.Key) || (v.erased.Covers(partition, at) && !serde.IsText(r.Key))
+		if r.Outcome == logs.Committed && !mayBeErased && !v.isPartial {
 			v.notef("the record at offset %d of partition %d has no row", offset, partition)
 		}
 		return

@@ -42,7 +42,7 @@ type Options struct {
 	// Keep is how long rows stay. Like Content, it replaces what a table has stored, unless it is zero.
 	Keep    time.Duration
 	Content Content
-	// Continue names the topics whose tables go past a gap, or on with another copy of the topic.
+	// Continue names the topics whose tables go on after what has stopped them, if a user can accept that.
 	Continue []string
 	// Once ends Run when each table has what its topic had at the start.
 	Once bool
@@ -106,6 +106,8 @@ func List(ctx context.Context, store objectstore.Atomic) ([]string, error) {
 	for _, o := range objects {
 		if name, isVersion := iceberg.TableOf(o.Key); isVersion {
 			names[name] = true
+		} else if _, isVersion := iceberg.TableOf("/" + o.Key); isVersion {
+			return nil, fmt.Errorf("%s is one table: give the URL without its last part", store.Location())
 		}
 	}
 	return slices.Sorted(maps.Keys(names)), err
@@ -156,11 +158,18 @@ func (w *Writer) checkTables(ctx context.Context) error {
 	return nil
 }
 
-// Progress returns that of each table, by name, and why the search for new topics fails.
-func (w *Writer) Progress() ([]Progress, error) {
+// Progress returns that of each table, by name.
+func (w *Writer) Progress() []Progress {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return slices.SortedFunc(maps.Values(w.progress), func(a, b Progress) int { return strings.Compare(a.Topic, b.Topic) }), w.searchErr
+	return slices.SortedFunc(maps.Values(w.progress), func(a, b Progress) int { return strings.Compare(a.Topic, b.Topic) })
+}
+
+// SearchErr returns why the last search for new topics has failed, or nil.
+func (w *Writer) SearchErr() error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.searchErr
 }
 
 // Run works until ctx ends, or with Once until each table is complete or has failed. Progress has the errors.
@@ -250,11 +259,8 @@ func (w *Writer) pass(ctx context.Context, t *table) (*topic, error) {
 	if errors.Is(err, iceberg.ErrConflict) {
 		err = client.Transient(err)
 	}
-	if err == nil {
-		t.done.Lag, t.done.Deleted = t.state.lag(found), !found.exists
-		if t.done.Lag == 0 {
-			t.done.Complete = began
-		}
+	if err == nil && t.done.Lag == 0 {
+		t.done.Complete = began
 	}
 	if ctx.Err() == nil {
 		t.done.Err = err

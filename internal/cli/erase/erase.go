@@ -135,7 +135,7 @@ func Command(env command.Env) *cobra.Command {
 			if len(reports) == 0 {
 				return err
 			}
-			c.nameTables(ctx, reports)
+			c.nameTables(ctx, reports, nil)
 			return cmp.Or(printReports(env, reports, *asJSON), err, finished(reports...))
 		})
 	}

@@ -46,7 +46,7 @@ func status(env command.Env) *cobra.Command {
 				printRequests(env, requests)
 			}
 			reports, err := c.reportAll(ctx, requests, v.connection.WaitEnd(ctx))
-			c.nameTables(ctx, reports)
+			c.nameTables(ctx, reports, requests)
 			return cmp.Or(printReports(env, reports, *asJSON), err, finished(reports...))
 		})
 	}
@@ -109,7 +109,7 @@ func finished(reports ...*eraseclient.Report) error {
 	return nil
 }
 
-const forgetAbout = `Removes finished requests, with the digests of their keys.
+const forgetAbout = `Removes finished requests, with the digests of their keys. It refuses one that a table has not applied yet.
 After that, a restore from an older backup brings their records back.
 quire erase status lists the requests.`
 
@@ -134,12 +134,16 @@ func forget(env command.Env) *cobra.Command {
 					return fmt.Errorf("there is no erase request %q, or you lack Delete on its topic; see quire erase status", id)
 				}
 			}
+			all := slices.Clone(requests)
 			requests = slices.DeleteFunc(requests, func(r erase.Summary) bool { return !slices.Contains(ids, r.ID) })
 			reports, err := c.reportAll(ctx, requests, v.connection.WaitEnd(ctx))
 			if err != nil {
 				return err
 			} else if finished(reports...) != nil {
 				return cmp.Or(printReports(env, reports, false), errors.New("a request can be removed only when no copy is left"))
+			}
+			if err := c.checkTables(ctx, reports, all); err != nil {
+				return err
 			}
 			what := command.Count(int64(len(requests)), "erase request")
 			if *dryRun {

@@ -27,22 +27,29 @@ func (c *runCommand) runWithProgress(ctx context.Context, w *tables.Writer) {
 	var printed string
 	var printedAt time.Time
 	shown := map[string]string{}
+	isNew := func(topic string, err error) bool {
+		last := shown[topic]
+		shown[topic] = fmt.Sprint(err)
+		return err != nil && shown[topic] != last
+	}
 	for ticks := time.Tick(time.Second); ; {
 		select {
 		case <-ended:
 			return
 		case <-ticks:
 		}
-		all, err := w.Progress()
+		all := w.Progress()
 		if line := summarize(all); line != printed && time.Since(printedAt) >= progressInterval {
 			c.say("%s %s", time.Now().UTC().Format(time.RFC3339), line)
 			printed, printedAt = line, time.Now()
 		}
-		for _, p := range append(all, tables.Progress{Topic: "search", Err: err}) {
-			if text := fmt.Sprint(p.Err); p.Err != nil && text != shown[p.Topic] && !c.options.Once {
+		for _, p := range all {
+			if isNew(p.Topic, p.Err) && !c.options.Once {
 				c.complain(p.Topic, p.Err)
 			}
-			shown[p.Topic] = fmt.Sprint(p.Err)
+		}
+		if err := w.SearchErr(); isNew("", err) {
+			fmt.Fprintf(c.env.Stderr, "The search for new topics fails: %s.\n", command.Printable(err.Error()))
 		}
 	}
 }
@@ -82,11 +89,7 @@ func workOf(p tables.Progress) string {
 
 // report ends a run with --once.
 func (c *runCommand) report(w *tables.Writer) error {
-	all, err := w.Progress()
-	if err != nil {
-		return err
-	}
-	failed := 0
+	all, failed := w.Progress(), 0
 	for _, p := range all {
 		switch {
 		case p.Err != nil:
@@ -114,8 +117,7 @@ func (collector) Describe(chan<- *prometheus.Desc) {}
 
 func (c collector) Collect(ch chan<- prometheus.Metric) {
 	number := map[bool]float64{true: 1}
-	all, _ := c.writer.Progress() //nolint:errcheck // a cluster that fails the search fails each table too
-	for _, p := range all {
+	for _, p := range c.writer.Progress() {
 		send := func(name string, kind prometheus.ValueType, value float64, help string) {
 			ch <- prometheus.MustNewConstMetric(prometheus.NewDesc(name, help, []string{"topic"}, nil), kind, value, p.Topic)
 		}
@@ -126,7 +128,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 		send("quire_table_rows_total", prometheus.CounterValue, float64(p.Rows), "Rows that this process has added.")
 		send("quire_table_error_rows_total", prometheus.CounterValue, float64(p.Flawed), "Those of them that have an _error.")
 		send("quire_table_erased_rows_total", prometheus.CounterValue, float64(p.Erased), "Rows that this process has erased.")
-		send("quire_table_lag_records", prometheus.GaugeValue, float64(p.Lag), "Offsets that the table lacked after its last good pass.")
+		send("quire_table_lag_records", prometheus.GaugeValue, float64(p.Lag), "Offsets that the table lacked after its last pass.")
 		send("quire_table_lag_seconds", prometheus.GaugeValue, time.Since(complete).Seconds(),
 			"Seconds since the table last had all records of its topic, or since the start.")
 		send("quire_table_failing", prometheus.GaugeValue, number[p.Err != nil], "1 if the last pass has failed.")

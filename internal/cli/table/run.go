@@ -27,7 +27,7 @@ import (
 const runAbout = `Keeps an Iceberg table for each topic, with one row for each committed record from the oldest on, until it is stopped.
 The URL is a directory or s3://BUCKET/PREFIX, with the parameters of a backup's. The cluster may run Apache Kafka.
 A table has its own offsets, so the command can be killed and started again anywhere. It applies the topics' erasures.
-A PATTERN is a regular expression for a whole name; repeat the flag or use commas. It matches internal topics only by their names.
+A PATTERN is a name, or a regular expression for a whole name; repeat the flag or use commas. Internal topics need their names.
 
 A table outlives its topic's retention, and whoever can read the URL can read it. So a new table needs --keep.
 A table remembers --keep, --drop, --set and --raw, and later runs need not repeat them.
@@ -63,8 +63,8 @@ func run(env command.Env) *cobra.Command {
 	flags.BoolVar(&o.Once, "once", false, "end when the tables have caught up")
 	flags.StringArrayVar(&o.Content.Drop, "drop", nil, "leave out `FIELD` of the values; may be repeated")
 	flags.StringArrayVar(&o.Content.Set, "set", nil, "replace a field of the values, as `FIELD=VALUE`; may be repeated")
-	flags.BoolVar(&o.Content.Raw, "raw", false, "decode nothing, and store each value in one column")
-	flags.StringSliceVar(&o.Continue, "continue", nil, "let the stopped table of `TOPIC` go past a gap, or on with a standby's copy")
+	flags.BoolVar(&o.Content.Raw, "raw", false, "store each value in one column, without decoding it")
+	flags.StringSliceVar(&o.Continue, "continue", nil, "let the stopped table of `TOPIC` go on, as its message offers")
 	c.registryURL, c.metrics, c.yes = connect.RegistryFlag(flags), scrape.Define(flags, "cluster"), command.YesFlag(c.Command)
 	c.RunE = func(_ *cobra.Command, args []string) error {
 		if err := c.open(args[0]); err != nil {
@@ -85,7 +85,7 @@ func parseKeep(text string) (time.Duration, error) {
 	}
 	keep, err := units.ParseDuration(text)
 	if err != nil || keep < time.Second {
-		return 0, errors.New("expected a duration of at least a second, such as 30d, or forever")
+		return 0, errors.New("expected a duration of at least a second, such as 12h or 365d, or forever")
 	}
 	return keep, nil
 }
@@ -127,7 +127,7 @@ func (c *runCommand) run(ctx context.Context, a *client.Admin, cluster *transfer
 	defer registry.close()
 	o.Registry = registry.get
 	if dir := c.missingDirectory(); dir != "" {
-		if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, os.ErrExist) {
+		if err := os.MkdirAll(dir, 0o700); err != nil {
 			return err
 		}
 	}
@@ -137,7 +137,7 @@ func (c *runCommand) run(ctx context.Context, a *client.Admin, cluster *transfer
 	} else if err != nil {
 		return err
 	}
-	if err := c.checkTopics(ctx, cluster); err != nil {
+	if err := c.checkTopics(w); err != nil {
 		return err
 	}
 	stop, err := c.metrics.Serve(c.env, collector{w, time.Now()})
@@ -153,23 +153,13 @@ func (c *runCommand) run(ctx context.Context, a *client.Admin, cluster *transfer
 	return nil
 }
 
-// checkTopics fails for a pattern that matches no topic, unless the command can wait for one.
-func (c *runCommand) checkTopics(ctx context.Context, cluster *transfer.Cluster) error {
-	var v *client.View
-	err := cluster.Retry(ctx, nil, func() (err error) {
-		v, err = cluster.View(ctx)
-		return err
-	})
-	if err != nil {
-		return err
-	}
+// checkTopics fails for a pattern that matches neither a topic nor a table, unless the command can wait for one.
+func (c *runCommand) checkTopics(w *tables.Writer) error {
 	var chosen []string
-	for name := range v.Topics {
-		if c.chooses(name) {
-			chosen = append(chosen, name)
-		}
+	for _, p := range w.Progress() {
+		chosen = append(chosen, p.Topic)
 	}
-	err = c.checkPatterns(chosen, "topic that you may describe")
+	err := c.checkPatterns(chosen, "topic that you may describe")
 	if err != nil && !c.options.Once {
 		fmt.Fprintf(c.env.Stderr, "Warning: %v yet.\n", err)
 		return nil
@@ -181,7 +171,7 @@ func (c *runCommand) checkTopics(ctx context.Context, cluster *transfer.Cluster)
 type registrySource struct {
 	configured *serde.Registry
 	builtIn    *builtin.Registry
-	hasNone    atomic.Bool
+	noneUntil  atomic.Int64 // in seconds; each search makes Apache Kafka log an error
 }
 
 func openRegistry(a *client.Admin, url string) (*registrySource, error) {
@@ -190,12 +180,12 @@ func openRegistry(a *client.Admin, url string) (*registrySource, error) {
 }
 
 func (r *registrySource) get(ctx context.Context) (*serde.Registry, error) {
-	if r.configured != nil || r.hasNone.Load() {
+	if r.configured != nil || time.Now().Unix() < r.noneUntil.Load() {
 		return r.configured, nil
 	}
 	err := r.builtIn.Find(ctx)
 	if err == builtin.ErrNoRegistry { // it is wrapped if a broker has not answered
-		r.hasNone.Store(true)
+		r.noneUntil.Store(time.Now().Add(5 * time.Minute).Unix())
 		return nil, nil
 	}
 	return r.builtIn.Registry, err

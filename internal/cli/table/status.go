@@ -17,7 +17,8 @@ import (
 	"github.com/quire-log/quire/internal/transfer"
 )
 
-const statusAbout = `Shows the size of each table, and how far it is behind its topic. For a compacted topic, it prints the query for each key's current row.
+const statusAbout = `Shows the size of each table, and how far it is behind its topic.
+For a compacted topic, it prints the query for each key's current row.
 It exits with 1 if a table is stopped or damaged, has an erase request to apply, or the cluster does not answer.`
 
 // A tableStatus is an element of the JSON report.
@@ -69,9 +70,7 @@ func (c *tableCommand) statusOfAll(ctx context.Context, cluster *transfer.Cluste
 			silence = err
 		}
 		if err != nil {
-			s.Problem = err.Error()
-		} else if s.Problem == "" && s.PendingErasures > 0 {
-			s.Problem = "it has not applied " + command.Count(int64(s.PendingErasures), "erase request") + ": run quire table run"
+			s.Problem = strings.TrimPrefix(s.Problem+"; "+err.Error(), "; ")
 		}
 		if s.Compacted {
 			s.CurrentQuery = currentQuery(s.Location)
@@ -134,6 +133,10 @@ func (c *tableCommand) printTables(all []tableStatus) {
 		if s.Compacted {
 			c.say("Topic %s is compacted. This query gives each key's current row:", s.Topic)
 			c.say("  %s", s.CurrentQuery)
+		}
+		if !s.TombstonesMissed.IsZero() {
+			c.say("It can show keys that were deleted after %s, when the table fell behind by more than delete.retention.ms. "+
+				"A new table would not.", s.TombstonesMissed.Format(time.RFC3339))
 		}
 		if s.Compacted && s.KeepMs >= 0 {
 			c.say("It lacks the keys whose last row is older than --keep.")

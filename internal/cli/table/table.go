@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -15,6 +16,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/deadline"
 	"github.com/quire-log/quire/internal/base/fileurl"
+	"github.com/quire-log/quire/internal/base/lazy"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
@@ -52,7 +54,7 @@ func (c *tableCommand) open(url string) (err error) {
 	if err := command.SplitPatterns(map[string]*[]string{"topics": &c.patterns}); err != nil {
 		return err
 	}
-	if c.matches, err = mirror.Matcher(c.patterns, nil); err != nil {
+	if c.matches, err = matcher(c.patterns...); err != nil {
 		return command.Usagef("--topics: %v", err)
 	}
 	if url == "" {
@@ -72,6 +74,20 @@ func (c *tableCommand) open(url string) (err error) {
 		return command.Usagef("%v", err)
 	}
 	return nil
+}
+
+var topicName = lazy.Regexp(`^[\w.-]+$`)
+
+// matcher takes a pattern that is a topic's name literally, so that its dots match no other topic.
+func matcher(patterns ...string) (func(name string) bool, error) {
+	var expressions []string
+	for _, pattern := range patterns {
+		if topicName().MatchString(pattern) {
+			pattern = regexp.QuoteMeta(pattern)
+		}
+		expressions = append(expressions, pattern)
+	}
+	return mirror.Matcher(expressions, nil)
 }
 
 // missingDirectory returns the store's directory if that does not exist, and otherwise "".
@@ -121,7 +137,7 @@ func (c *tableCommand) chosenTables(ctx context.Context) (names []string, _ erro
 // checkPatterns fails for a pattern that matches none of the names, since it may be misspelt.
 func (c *tableCommand) checkPatterns(names []string, what string) error {
 	for _, pattern := range c.patterns {
-		matches, err := mirror.Matcher([]string{pattern}, nil)
+		matches, err := matcher(pattern)
 		if err != nil {
 			return err
 		}
@@ -138,5 +154,8 @@ func (c *tableCommand) say(format string, args ...any) {
 
 func (c *tableCommand) complain(topic string, problem any) {
 	text := strings.ReplaceAll(fmt.Sprint(problem), "\n", "; ")
-	fmt.Fprintf(c.env.Stderr, "Table %s: %s.\n", command.Printable(topic), command.Printable(text))
+	if !strings.HasSuffix(text, "?") && !strings.HasSuffix(text, ".") {
+		text += "."
+	}
+	fmt.Fprintf(c.env.Stderr, "Table %s: %s\n", command.Printable(topic), command.Printable(text))
 }

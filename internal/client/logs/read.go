@@ -86,11 +86,13 @@ func (l *Reader) Read(ctx context.Context, s Span, visit func(Record) error) (ne
 	if err != nil {
 		return s.From, fmt.Errorf("reading offset %d of %s: %w", s.From, s.TopicPartition, err)
 	}
-	return Visit(got, decidedEnd, s, visit)
+	return Visit(got, decidedEnd, int(min(inflatedBytesMax, memory.Limit()/16)), s, visit)
 }
 
-// Visit is Read for the response to a fetch. Its transactions are decided below decidedEnd.
-func Visit(got kmsg.FetchResponseTopicPartition, decidedEnd int64, s Span, visit func(Record) error) (next int64, _ error) {
+// Visit is Read for the response to a fetch. Its transactions are decided below decidedEnd, and a batch may inflate to bytesMax.
+func Visit(
+	got kmsg.FetchResponseTopicPartition, decidedEnd int64, bytesMax int, s Span, visit func(Record) error,
+) (next int64, _ error) {
 	transactions := newTransactions(got.AbortedTransactions, decidedEnd)
 	var reader record.Reader
 	next = s.From
@@ -100,7 +102,7 @@ func Visit(got kmsg.FetchResponseTopicPartition, decidedEnd int64, s Span, visit
 			break
 		}
 		if err == nil {
-			err = cmp.Or(e.Check(), reader.ResetEntry(e, int(min(inflatedBytesMax, memory.Limit()/16))))
+			err = cmp.Or(e.Check(), reader.ResetEntry(e, bytesMax))
 		}
 		if err == nil {
 			if err := visitBatch(&reader, e, transactions.outcome(e), s, visit); err != nil {

@@ -14,6 +14,9 @@ import (
 // ColumnsMax bounds the columns of a table, with the nested ones. keeps I4
 const ColumnsMax = 10_000
 
+// partSeparator joins the names of a field and its part in a source. In the name of a column it becomes an underscore.
+const partSeparator = "|"
+
 // valueName names a value that has no fields.
 const valueName = "value"
 
@@ -129,7 +132,7 @@ type binder struct {
 // A claim is a field, or one of its parts, that needs a column in a struct.
 type claim struct {
 	*step
-	name    string
+	name    string // of a part, it has partSeparator
 	aliases []string
 	// wholeName is that of a union's field, whose column a branch can go on with.
 	wholeName string
@@ -149,9 +152,13 @@ func (b *binder) bindFields(parent *iceberg.Column, fields []serde.TypedField, p
 		}
 	}
 	b.match(parent, claims)
+	fieldNames := map[string]bool{}
+	for _, c := range claims {
+		fieldNames[strings.ToLower(c.name)] = true
+	}
 	for _, c := range claims {
 		if c.column == nil {
-			c.column = b.newColumn(b.freeName(parent, c), c.source)
+			c.column = b.newColumn(b.freeName(parent, c, fieldNames), c.source)
 			parent.Fields = append(parent.Fields, c.column)
 		}
 		for _, source := range append([]string{c.name}, c.aliases...) {
@@ -181,9 +188,9 @@ func (b *binder) appendClaims(claims []claim, whole claim) []claim {
 		c := whole
 		c.step = whole.fields[i]
 		if part.Name != "" {
-			c.name, c.aliases, c.wholeName = whole.name+"_"+part.Name, nil, ""
+			c.name, c.aliases, c.wholeName = whole.name+partSeparator+part.Name, nil, ""
 			for _, alias := range whole.aliases {
-				c.aliases = append(c.aliases, alias+"_"+part.Name)
+				c.aliases = append(c.aliases, alias+partSeparator+part.Name)
 			}
 			if !part.Rare && part.Type.Kind != serde.KindStruct {
 				c.wholeName = whole.name
@@ -233,8 +240,8 @@ func canHold(c *iceberg.Column, t *serde.Type) bool {
 	return c.Scale == t.Scale
 }
 
-// freeName keeps I2. Readers take a dot for a step into a struct.
-func (b *binder) freeName(parent *iceberg.Column, c claim) string {
+// freeName makes up no name that another field has as its own. Readers take a dot for a step into a struct. keeps I2
+func (b *binder) freeName(parent *iceberg.Column, c claim, fieldNames map[string]bool) string {
 	used := map[string]bool{"": true}
 	siblings := parent.Fields
 	if parent == b.row {
@@ -246,9 +253,9 @@ func (b *binder) freeName(parent *iceberg.Column, c claim) string {
 	for _, sibling := range siblings {
 		used[strings.ToLower(sibling.Name)] = true
 	}
-	base := strings.ReplaceAll(c.name, ".", "_")
+	base := strings.NewReplacer(".", "_", partSeparator, "_").Replace(c.name)
 	name := base
-	for n := 1; used[strings.ToLower(name)]; n++ {
+	for n := 1; used[strings.ToLower(name)] || (name != c.name && fieldNames[strings.ToLower(name)]); n++ {
 		name = base + "_" + string(kinds[c.source.Kind])
 		if n > 1 {
 			name += fmt.Sprint("_", n)

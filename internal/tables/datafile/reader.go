@@ -22,6 +22,7 @@ type Place struct {
 	Offset    int64
 	Timestamp int64 // in ms; -1 if the row has none
 	Key       []byte
+	KeyText   []byte // the column _key
 }
 
 // A Group is a row group of a file that is being read.
@@ -112,14 +113,12 @@ func (g Group) eachPage(leaf int, visit func(row int, values []parquet.Value) er
 func (g Group) Places() ([]Place, error) {
 	places := make([]Place, g.NumRows())
 	var keys []byte
-	setKey := func(p *Place, v parquet.Value) {
-		if !v.IsNull() {
-			if keys == nil || len(keys)+len(v.ByteArray()) > cap(keys) {
-				keys = make([]byte, 0, pageBytes)
-			}
-			keys = append(keys, v.ByteArray()...)
-			p.Key = keys[len(keys)-len(v.ByteArray()):]
+	keep := func(v parquet.Value) []byte {
+		if keys == nil || len(keys)+len(v.ByteArray()) > cap(keys) {
+			keys = make([]byte, 0, pageBytes)
 		}
+		keys = append(keys, v.ByteArray()...)
+		return keys[len(keys)-len(v.ByteArray()):]
 	}
 	setters := []func(*Place, parquet.Value){
 		PartitionLeaf: func(p *Place, v parquet.Value) { p.Partition = v.Int32() },
@@ -130,8 +129,17 @@ func (g Group) Places() ([]Place, error) {
 				p.Timestamp = v.Int64() / 1000
 			}
 		},
-		KeyLeaf:    setKey,
-		RawKeyLeaf: setKey,
+		KeyLeaf: func(p *Place, v parquet.Value) {
+			if !v.IsNull() {
+				p.Key = keep(v)
+				p.KeyText = p.Key
+			}
+		},
+		RawKeyLeaf: func(p *Place, v parquet.Value) {
+			if !v.IsNull() {
+				p.Key = keep(v)
+			}
+		},
 	}
 	for leaf, set := range setters {
 		err := g.eachPage(leaf, func(row int, values []parquet.Value) error {
@@ -145,16 +153,6 @@ func (g Group) Places() ([]Place, error) {
 		}
 	}
 	return places, nil
-}
-
-// Check reads all pages.
-func (g Group) Check() error {
-	for leaf := range g.ColumnChunks() {
-		if err := g.eachPage(leaf, func(int, []parquet.Value) error { return nil }); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // Copy adds the rows of a group that has the writer's schema, but for those that leftOut marks. That may be nil. keeps I2

@@ -49,9 +49,6 @@ func (c Change) operation() string {
 
 // Commit makes the next version. It also drops the snapshots that have expired. keeps I1
 func (t *Table) Commit(ctx context.Context, c Change) error {
-	if here := t.store.Location() + "/" + t.dir; here != t.meta.Location {
-		return fmt.Errorf("the table was created at %s, by which its metadata names its files: it cannot go on at %s", t.meta.Location, here)
-	}
 	next := *t
 	next.version++
 	m := &next.meta

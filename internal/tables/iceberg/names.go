@@ -16,8 +16,8 @@ const (
 	metadataDir = "metadata"
 	dataDir     = "data"
 	hintKey     = metadataDir + "/version-hint.text"
-	// A data file's key has its version, Order and SchemaID, the seconds of its First and Last, and a random part.
-	dataKeyFormat = dataDir + "/v%d-%d-%d-%d-%d-%s"
+	// A data file's key has its version, Order and SchemaID, the seconds of its First and Last, its CRC-32C and a random part.
+	dataKeyFormat = dataDir + "/v%d-%d-%d-%d-%d-%08X-%s"
 	dataSuffix    = ".parquet"
 )
 
@@ -69,17 +69,18 @@ type File struct {
 	// Bounds has the least and the greatest value of some columns of the kinds Long and TimestampTZ, by their ids.
 	Bounds map[int][2]int64
 
-	snapshotID, sequenceNumber int64 // that have added it
+	checksum                   uint32 // Parquet has none for its footer and the headers of its pages
+	snapshotID, sequenceNumber int64  // that have added it
 }
 
 func (f *File) setKey(version int64) {
-	f.Key = fmt.Sprintf(dataKeyFormat, version, f.Order, f.SchemaID, f.First.Unix(), f.Last.Unix(), rand.Text()+dataSuffix)
+	f.Key = fmt.Sprintf(dataKeyFormat, version, f.Order, f.SchemaID, f.First.Unix(), f.Last.Unix(), f.checksum, rand.Text()+dataSuffix)
 }
 
 func (f *File) parseKey() error {
 	var version, first, last int64
 	var rest string
-	if _, err := fmt.Sscanf(f.Key, dataKeyFormat, &version, &f.Order, &f.SchemaID, &first, &last, &rest); err != nil {
+	if _, err := fmt.Sscanf(f.Key, dataKeyFormat, &version, &f.Order, &f.SchemaID, &first, &last, &f.checksum, &rest); err != nil {
 		return fmt.Errorf("%.200q is not the name of a data file: %w", f.Key, err)
 	}
 	f.First, f.Last = time.Unix(first, 0), time.Unix(last, 0)

@@ -64,6 +64,9 @@ func Load(ctx context.Context, store objectstore.Atomic, dir string) (*Table, er
 		return nil, fmt.Errorf("another program has written %s/%s, and only quire table may write to its tables: use another URL",
 			dir, versionKey(t.version))
 	}
+	if here := store.Location() + "/" + dir; here != t.meta.Location {
+		return nil, fmt.Errorf("the table was created at %s, by which its metadata names its files: move it back from %s", t.meta.Location, here)
+	}
 	return t, t.loadManifests(ctx, objects)
 }
 
@@ -178,7 +181,7 @@ func (l listing) versions() (all []int64) {
 
 func (l listing) newest() int64 { return slices.Max(append(l.versions(), 0)) }
 
-// Location is where the table was created. Its metadata names all files by that.
+// Location is the path or the URL by which readers open the table.
 func (t *Table) Location() string { return t.meta.Location }
 
 // State returns what the last commit has stored for its writer.
@@ -204,6 +207,7 @@ func Totals(files []File) (rows, size int64) {
 
 // Upload names and writes a file that only the next commit can add. keeps I2
 func (t *Table) Upload(ctx context.Context, f *File, content io.ReaderAt, checksum uint32) error {
+	f.checksum = checksum
 	f.setKey(t.version + 1)
 	return t.store.Put(ctx, t.dir+"/"+f.Key, io.NewSectionReader(content, 0, f.Size), checksum)
 }
@@ -211,4 +215,41 @@ func (t *Table) Upload(ctx context.Context, f *File, content io.ReaderAt, checks
 // ReadAt fills p from a position in a file.
 func (t *Table) ReadAt(ctx context.Context, f File, p []byte, pos int64) error {
 	return t.store.Read(ctx, t.dir+"/"+f.Key, pos, p)
+}
+
+// CheckFile reads a whole file. It returns an objectstore.DamagedError unless that is as it was written.
+func (t *Table) CheckFile(ctx context.Context, f File) error {
+	var checksum uint32
+	part := make([]byte, min(f.Size, 4<<20))
+	for pos := int64(0); pos < f.Size; pos += int64(len(part)) {
+		part = part[:min(int64(len(part)), f.Size-pos)]
+		if err := t.ReadAt(ctx, f, part, pos); objectstore.Damaged(err) {
+			return t.damaged(f, "missing or too short")
+		} else if err != nil {
+			return err
+		}
+		checksum = objectstore.Checksum(checksum, part)
+	}
+	if checksum != f.checksum {
+		return t.damaged(f, "damaged")
+	}
+	return nil
+}
+
+// CheckSizes is CheckFile for all files, as far as a listing can tell.
+func (t *Table) CheckSizes(ctx context.Context) error {
+	objects, err := t.list(ctx, dataDir)
+	if err != nil {
+		return err
+	}
+	for _, f := range t.files {
+		if objects[f.Key] != f.Size {
+			return t.damaged(f, "missing or of another size")
+		}
+	}
+	return nil
+}
+
+func (t *Table) damaged(f File, how string) error {
+	return objectstore.DamagedError{Err: fmt.Errorf("the file %s/%s is %s", t.meta.Location, f.Key, how)}
 }
