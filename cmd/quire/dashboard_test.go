@@ -24,9 +24,13 @@ func TestDashboardAndAlertsUseDeclaredMetrics(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	declared, ofMirror := monitoringPage(t), metric.FindAllString(string(mirror), -1)
+	table, err := os.ReadFile("../../internal/cli/table/progress.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	declared, ofCommands := monitoringPage(t), metric.FindAllString(string(mirror)+string(table), -1)
 	for _, name := range names {
-		if !strings.Contains(declared, "| `"+strings.TrimSuffix(name, "_bucket")+"` |") && !slices.Contains(ofMirror, name) {
+		if !strings.Contains(declared, "| `"+strings.TrimSuffix(name, "_bucket")+"` |") && !slices.Contains(ofCommands, name) {
 			t.Errorf("there is no metric %s", name)
 		}
 	}

@@ -27,6 +27,7 @@ var (
 		"tiered segments":          nil,
 		"set-aside and stray logs": nil,
 		"dead letters":             (*scene).deadLetters,
+		"tables":                   nil, // they are no topics
 	}
 	promises = map[string]func(*scene, func() topicAt){
 		staysErased:    checkStaysErased,
@@ -72,6 +73,7 @@ var promisesOfCopies = map[string]map[string]cell{
 		"quire copy":               runs("TestAnErasureDuringACopyReachesTheTarget", "TestACopyBringsNoKeyBackThatWasErasedFromItsTarget"),
 		"tiered segments":          shownBy("TestEraseCrashesAtEveryStep", "TestOldVersionsAreDeletedOrNamed"),
 		"set-aside and stray logs": shownBy("TestLostRecordsAreErasedAndOtherwiseKept", "TestEraseScanReportsWhatItCannotSearch"),
+		"tables":                   shownBy("TestTableHistories", "TestAnErasureReachesTheTablesOfAReader", "TestAStoppedTableStillErases"),
 		"dead letters":             runs(),
 	},
 	staysClosed: {
@@ -84,6 +86,7 @@ var promisesOfCopies = map[string]map[string]cell{
 		"quire copy":               runs("TestACopyOpensItsRecordsToNobodyElse"),
 		"tiered segments":          sameTopic,
 		"set-aside and stray logs": sameTopic,
+		"tables":                   shownBy("TestANewTableNeedsAChoice", "TestAnErasureReachesTheTablesOfAReader", "TestATableDropsFields"),
 		"dead letters":             runs(),
 	},
 	deletesNothing: {
@@ -96,6 +99,7 @@ var promisesOfCopies = map[string]map[string]cell{
 		"quire copy":               runs(),
 		"tiered segments":          shownBy("TestReplicaWithAnotherStoreKeepsItsSegments"),
 		"set-aside and stray logs": shownBy("TestStrayThatMayBeTheOnlyCopyWaitsForAnOperator", "TestAStrayReplacesNoNewerRecord"),
+		"tables":                   {cannotApply: "its writer only reads the topic"},
 		"dead letters":             runs(),
 	},
 	staysWritten: {
@@ -108,6 +112,7 @@ var promisesOfCopies = map[string]map[string]cell{
 		"quire copy":               shownBy("TestACopyThatRetentionWouldUndoNeedsAChoice"),
 		"tiered segments":          {cannotApply: "the brokers write them, and no command"},
 		"set-aside and stray logs": shownBy("TestLossIsRestoredFromWhatWasSetAside", "TestAStrayIsPutBack"),
+		"tables":                   shownBy("TestARowStaysForKeepAndLittleLonger", "TestAnAccidentAtEachCallToTheStore"),
 		"dead letters":             {cannotApply: "a dead letter, and a record that is sent back, has the present time as its timestamp"},
 	},
 	staysDurable: {
@@ -120,6 +125,7 @@ var promisesOfCopies = map[string]map[string]cell{
 		"quire copy":               runs(),
 		"tiered segments":          neverPromoted,
 		"set-aside and stray logs": neverPromoted,
+		"tables":                   neverPromoted,
 		"dead letters":             neverPromoted,
 	},
 }
