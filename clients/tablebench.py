@@ -21,7 +21,7 @@ from confluent_kafka.admin import AdminClient, NewTopic
 from confluent_kafka.schema_registry import Schema, SchemaRegistryClient
 from node import PATIENCE, Checks, Failed, Node, Process, cache, free_port, main, tools, wait
 
-ROUNDS = 3
+ROUNDS = int(os.environ.get("ROUNDS", "3"))
 DISTINCT_VALUES = 200_000  # far more than a page or a compression window has
 SCHEMA = {"type": "record", "name": "Order", "fields": [{"name": name, "type": kind} for name, kind in {
     "id": "long", "customer": "string", "sku": "string", "quantity": "int", "weight": "double", "gift": "boolean", "note": ["null", "string"],

@@ -182,6 +182,16 @@ var mirrorMutations = []mutation{
 		"seenBefore := f.asked\nf.asked = time.Now()\nf.locked(func() { _,"},
 }
 
+// tableMutations must be noticed by the histories of tables.
+var tableMutations = []mutation{
+	{"a table has no aborted record", "tables/append.go", "r.Outcome != logs.Committed || ", ""},
+	{"a version that was created again does not count", "tables/iceberg/commit.go",
+		"if objects.newest() != t.version ||", "if false &&"},
+	{"an erasure drops the snapshots before it", "tables/iceberg/commit.go", "c.ForgetsRows && (", "false && ("},
+	{"a snapshot keeps its files", "tables/iceberg/tidy.go", "used[key] = true", "_ = key"},
+	{"an erasure spares later rows of its key", "tables/erase.go", "return &converted, nil", "return converted.Unbounded(), nil"},
+}
+
 // roundTripMutations must be noticed by the histories of round trips.
 var roundTripMutations = []mutation{
 	{"the home cluster keeps its configs", "mirror/copying/configs.go", "if c.IntoHome() {", "if false {"},
@@ -231,6 +241,7 @@ var suites = []suite{
 	{"power cuts: ", powerCutMutations, "500", "testing/simulation", "-test.run TestPowerCutHistories"},
 	{"", registryMutations, "100", "testing/simulation", "-test.run TestSchemaRegistryHistories"},
 	{"", mirrorMutations, "200", "mirror", "-test.run Histories"},
+	{"", tableMutations, "200", "tables", "-test.run TestTableHistories"},
 	{"takeover: ", takeoverMutations, "100", "mirror", "-test.run OperatorHistories"},
 	{"round trip: ", roundTripMutations, "100", "mirror", "-test.run RoundTripHistories"},
 	{"", clockMutations, "300", "testing/simulation", "-test.run Seeds -clock-steps"},
