@@ -161,6 +161,9 @@ func isFloatText(text []byte, f float64) bool {
 	if len(text) <= digitsHeld && !bytes.ContainsAny(text, "eE") {
 		return true
 	}
+	if bytes.Equal(text, strconv.AppendFloat(make([]byte, 0, 32), f, 'f', -1, 64)) {
+		return true
+	}
 	exact, err := exactNumber(json.Number(text))
 	return err == nil && slices.ContainsFunc([]int{-1, digitsOfC - 1}, func(precision int) bool {
 		printed, ok := new(big.Rat).SetString(strconv.FormatFloat(f, 'e', precision, 64))
