@@ -101,9 +101,7 @@ func (h *Backup) serve(ctx context.Context, req *wire.Request, resp *private.Bac
 		return err
 	case r.Op == private.BackupWrite:
 		resp.Writes = h.restore(ctx, req, img, r.Writes, batches)
-	case r.Op == private.BackupStrays && len(r.Logs) == 1:
-		return h.listStrays(r.Logs[0], resp)
-	case r.Op == private.BackupStrays && len(r.Logs) == 0:
+	case r.Op == private.BackupStrays:
 		return h.describeStrays(ctx, img, r.Tail.Directory, resp)
 	case r.Op == private.BackupTail:
 		return h.readTail(req, img, r.Tail, resp)
@@ -184,21 +182,6 @@ func brokersOutOfService(img *metadata.Image) (ids []int32) {
 		})
 	}
 	return ids
-}
-
-// listStrays also lists what it has found if some log directories cannot be searched.
-func (h *Backup) listStrays(of private.BackupLog, resp *private.BackupResponse) error {
-	all, unsearched := h.Logs.Leftovers()
-	for _, l := range all {
-		switch {
-		case l.Kind != logfile.DirStray || l.TopicID != of.TopicID || l.Partition.Partition != of.Partition:
-		case l.IsTail():
-			resp.Tails = append(resp.Tails, l.Dir.Name())
-		default:
-			resp.Strays = append(resp.Strays, l.Dir.Name())
-		}
-	}
-	return unsearched
 }
 
 // describeStrays also lists what it has found if some directories cannot be read.

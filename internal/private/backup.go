@@ -21,7 +21,7 @@ const (
 	BackupResume    = "resume"    // ends a pause, and fails if it had expired
 	BackupRevisions = "revisions" // returns the revisions of logs that the broker leads; older releases answer INVALID_REQUEST
 	BackupWrite     = "write"     // changes partitions of closed or read-only topics
-	BackupStrays    = "strays"    // lists the -stray directories of its one log; with none, describes all, which 0.6.0 refuses
+	BackupStrays    = "strays"    // describes the -stray directories
 	BackupTail      = "tail"      // reads batches of such a directory, without the records that were erased
 	BackupFilter    = "filter"    // returns the batches of its one write without the records that were erased
 )
@@ -110,10 +110,7 @@ type BackupResponse struct {
 	// Batches answers BackupFilter and BackupTail, which ends when there are none. Next follows them.
 	Batches []byte       `json:"batches,omitempty"`
 	Next    TailPosition `json:"next,omitzero"`
-	// Tails and Strays answer BackupStrays: what replicas have set aside after elections, and the other directories.
-	Tails  []string `json:"tails,omitempty"`
-	Strays []string `json:"strays,omitempty"`
-	// Directories answers BackupStrays without a log. If more may follow, Next is the Tail of the next request.
+	// Directories answers BackupStrays. If more may follow, Next is the Tail of the next request.
 	Directories []StrayDirectory `json:"directories,omitempty"`
 }
 

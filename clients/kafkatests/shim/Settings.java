@@ -56,8 +56,6 @@ final class Settings {
     private static void setAddresses(Node node, Properties settings) throws Exception {
         settings.put("admin.listener", "");
         settings.put("console.listener", "");
-        // The harness writes a map that ends in a comma, with which Quire 0.7.0 does not start.
-        settings.computeIfPresent("listener.security.protocol.map", (key, map) -> map.toString().replaceFirst(",$", ""));
         settings.computeIfPresent("listeners", (key, list) -> withPorts(node, list.toString()));
         settings.computeIfPresent("advertised.listeners", (key, list) -> withPorts(node, list.toString()));
 
