@@ -29,9 +29,9 @@ type appender struct {
 
 func (t *table) newDecoder() *decoder {
 	set := &columns.Set{Schemas: t.schemas, Sources: t.state.Sources, Dropped: t.fields.redaction}
-	d := &decoder{topic: t.name, state: &t.state, columns: set, openRegistry: t.Registry, subjects: map[string]bool{}}
-	d.trusted = t.accepts && t.state.Stop.Registry
-	return d
+	return &decoder{
+		topic: t.name, state: &t.state, columns: set, openRegistry: t.Registry, subjects: map[string]bool{}, trusted: t.trustsRegistry,
+	}
 }
 
 // append commits the records that it could read, also if the next one fails. keeps I1
@@ -109,11 +109,12 @@ func (a *appender) read(ctx context.Context, found *topic, slice time.Duration) 
 
 func (a *appender) take(ctx context.Context, partition int32, r logs.Record) error {
 	p, offset := &a.state.Partitions[partition], int64(r.Offset)
-	if offset < p.Next {
+	switch {
+	case a.erased.Erases(partition, erasedkeys.Position{Offset: r.Offset}, r.Key): // its leader does not know yet. keeps I6
+		return nil
+	case offset < p.Next:
 		return p.check(partition, r)
-	}
-	// A leader may not know the request yet. keeps I6
-	if r.Outcome != logs.Committed || a.erased.Erases(partition, erasedkeys.Position{Offset: r.Offset}, r.Key) {
+	case r.Outcome != logs.Committed:
 		return nil
 	}
 	row, err := a.decoder.decode(ctx, partition, r.Record)

@@ -115,7 +115,7 @@ func (t *table) compareLastRecords(ctx context.Context, found *topic) (same int,
 
 // accept takes the remedy for what has stopped the table. If nothing else has, that is to drop the damaged files.
 func (t *table) accept(ctx context.Context, found *topic) (err error) {
-	if !t.accepts || t.hasAccepted {
+	if !t.accepts {
 		return nil
 	}
 	s := &t.state
@@ -139,7 +139,7 @@ func (t *table) accept(ctx context.Context, found *topic) (err error) {
 		s.skipToStarts(found)
 	}
 	err = t.commit(ctx, change)
-	t.hasAccepted = err == nil
+	t.accepts, t.trustsRegistry = err != nil, s.Stop.Registry
 	return err
 }
 

@@ -24,9 +24,10 @@ type table struct {
 	*Options
 	name string
 	loaded
-	// accepts means that the user has accepted what has stopped the table. It ends when the table has caught up.
-	accepts     bool
-	hasAccepted bool // in an earlier pass
+	// accepts means that the user has accepted what has stopped the table. The next pass takes the remedy.
+	accepts bool
+	// trustsRegistry is the remedy for schemas that are gone. It lasts until the table has caught up.
+	trustsRegistry bool
 	// isConfirmed means that Start has seen what the options' Keep removes.
 	isConfirmed bool
 	fields      fieldSearch
@@ -159,7 +160,7 @@ func (t *table) finish(ctx context.Context, found *topic) error {
 		t.state.Stop = t.stop
 	}
 	if len(t.problems) == 0 && t.state.lag(found) == 0 {
-		t.accepts = false
+		t.trustsRegistry = false
 	}
 	if err := t.commit(ctx, iceberg.Change{}); err != nil {
 		return err

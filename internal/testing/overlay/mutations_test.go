@@ -184,7 +184,7 @@ var mirrorMutations = []mutation{
 
 // tableMutations must be noticed by the histories of tables.
 var tableMutations = []mutation{
-	{"a table has no aborted record", "tables/append.go", "r.Outcome != logs.Committed || ", ""},
+	{"a table has no aborted record", "tables/append.go", "case r.Outcome != logs.Committed:", "case false:"},
 	{"a version that was created again does not count", "tables/iceberg/commit.go",
 		"if objects.newest() != t.version ||", "if false &&"},
 	{"an erasure drops the snapshots before it", "tables/iceberg/commit.go", "c.ForgetsRows && (", "false && ("},
