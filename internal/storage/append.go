@@ -114,7 +114,7 @@ func (l *Log) Append(batch record.Batch, o AppendOptions) (AppendInfo, error) {
 			l.noteFutureTimestamp(a, ahead, dated, cfg, now)
 		}
 	}
-	l.durable.commit()
+	l.journaling.commit()
 	// A duplicate waits too: the fsync of the original may still be running.
 	if err := l.flushIfDue(a.LastOffset + 1); err != nil {
 		return AppendInfo{}, err
@@ -187,8 +187,8 @@ func (l *Log) write(b []byte, pos int64) error {
 	if err != nil {
 		return l.diskError(err)
 	}
-	l.noteZeros(b, pos)
-	if l.durable.wantsWriteback() || l.config.Load().EarlyWriteback {
+	l.trust.noteZeros(b, pos)
+	if l.journaling.wantsWriteback() || l.config.Load().EarlyWriteback {
 		l.active.startWriteback(pos, pos+int64(len(b)))
 	}
 	return nil

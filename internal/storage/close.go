@@ -94,9 +94,7 @@ func (l *Log) closeFiles() {
 	}
 	l.closed = true
 	l.epochs.close()
-	if l.failureUnmarked.Load() {
-		l.markFailure()
-	}
+	l.trust.closed()
 	l.active.release()
 	for _, s := range l.list() {
 		s.retire()

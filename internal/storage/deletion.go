@@ -134,7 +134,7 @@ func (l *Log) reuseActive() error {
 	l.active.release()
 	l.active.begin(next)
 	l.segments.Store([]*Segment{next.seg})
-	l.durable.setSynced(end)
+	l.trust.setSynced(end)
 	if err := l.producers.RemoveSnapshots(func(o Offset) bool { return o < end }); err != nil {
 		return err
 	}
@@ -264,4 +264,11 @@ func (l *Log) discardInOrder(n int) (int, error) {
 		}
 	}
 	return n, nil
+}
+
+// expireJournal follows the deletion of records, which the journal may still have.
+func (l *Log) expireJournal() {
+	if j := l.journal(); j != nil {
+		j.Expire(l.partition)
+	}
 }

@@ -57,7 +57,10 @@
 //
 //	I27 while Revision stays the same, every batch at or above the log start offset stays the same
 //
-// # Durable logs
+// # Whether a log's end can be trusted
+//
+// A log's endTrust (trust.go) knows how far its records survive a power cut, and whether it still has all that it acknowledged after a
+// restart. When to flush is another question, which flush.go and journaling.go answer.
 //
 //	I28 no power cut loses a record below the SafeEnd of a durable log; SafeEnd reaches the end offset without further appends
 //	I29 the journal's entries under the log's mark are a part of the log as it is now: the mark changes before a record is truncated

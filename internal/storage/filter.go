@@ -168,3 +168,24 @@ func (l *Log) hideFiltered(d *Data, filter BatchFilter, o ReadOptions) error {
 	}
 	return nil
 }
+
+// noteFilter remembers the journal's position after a new filter was set. No later entry has a record that it removes (I24).
+func (l *Log) noteFilter() {
+	j := l.journal()
+	if j == nil {
+		return
+	}
+	l.lock() // an append that began with the old filter ends first
+	defer l.unlock()
+	l.filter.begun.Store(&filterStart{l.config.Load().Filter, j.After(l.partition)})
+}
+
+// purgeJournal removes the records that filter removes from the journal's files. The logs of a topic get their filter together, so one
+// purge serves them all.
+func (l *Log) purgeJournal(filter BatchFilter) error {
+	j := l.journal()
+	if j == nil {
+		return nil
+	}
+	return j.Purge(l.filter.journaledBefore(filter, j, l.partition))
+}

@@ -31,7 +31,7 @@ func (l *Log) flushTo(end Offset) error {
 	if err := l.Err(); err != nil {
 		return err
 	}
-	if min(l.RecoveryPoint(), l.durable.syncedEnd()) >= min(end, l.EndOffset()) {
+	if min(l.RecoveryPoint(), l.trust.syncedEnd()) >= min(end, l.EndOffset()) {
 		return nil
 	}
 	return l.syncs.Do(true, l.sync)
@@ -40,7 +40,7 @@ func (l *Log) flushTo(end Offset) error {
 // sync fsyncs the log and raises the recovery point: to the end offset if all is set, otherwise to the active segment's
 // base offset. Only one sync runs at a time.
 func (l *Log) sync(all bool) error {
-	defer l.durable.notify()
+	defer l.trust.notify()
 	l.syncMu.Lock()
 	defer l.syncMu.Unlock()
 	l.mu.Lock()
@@ -51,13 +51,13 @@ func (l *Log) sync(all bool) error {
 	segs, end, cuts := l.list(), l.EndOffset(), l.truncations.Load()
 	renamed, marks := l.renamesUnsynced, l.finishedRollMarks()
 	newFiles, snapshots := !l.active.nameSynced || renamed, l.producers.Snapshots()
-	zeroWrites := l.zeros.count()
+	zeroWrites := l.trust.countZeros()
 	l.renamesUnsynced = false
 	if all {
-		l.durable.beginFlush()
+		l.journaling.beginFlush()
 	}
 	// The producer snapshots of the newly synced segments are fsynced too.
-	synced := l.durable.syncedEnd()
+	synced := l.trust.syncedEnd()
 	var snaps []Offset
 	for _, o := range snapshots {
 		rolledAtSynced := o == synced && len(marks) > 0
@@ -106,7 +106,7 @@ func (l *Log) sync(all bool) error {
 			return l.syncError(err, renamed)
 		}
 	}
-	if err := l.zeros.cover(l.dir, max(end, synced), zeroWrites, all); err != nil {
+	if err := l.trust.coverZeros(max(end, synced), zeroWrites, all); err != nil {
 		return l.syncError(err, renamed)
 	}
 
@@ -124,7 +124,7 @@ func (l *Log) sync(all bool) error {
 	if newFiles {
 		l.syncedFirstBase.Store(int64(segs[0].base))
 	}
-	l.durable.setSynced(max(l.durable.syncedEnd(), end))
+	l.trust.setSynced(max(l.trust.syncedEnd(), end))
 	if proven = min(proven, end); proven > l.RecoveryPoint() {
 		l.recoveryPoint.Store(int64(proven))
 	}
@@ -134,7 +134,7 @@ func (l *Log) sync(all bool) error {
 // saveEpochs is the part of a flush that saves the leader epochs. A power cut during extendEpochs can leave a file that Kafka refuses,
 // but a log with journal entries needs a start of Quire after a power cut in any case.
 func (l *Log) saveEpochs(end Offset) error {
-	if l.durable.journaled() {
+	if l.trust.journaled() {
 		if err := l.extendEpochs(end); err != nil {
 			return err
 		}

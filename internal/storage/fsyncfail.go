@@ -10,12 +10,6 @@ import (
 // and succeeds. So a log that may have seen such a failure writes its unflushed bytes again when it opens.
 // The failureMark carries that knowledge over a process restart.
 
-// markFailure creates the failure mark. The disk may refuse that too, so it is tried again when the log closes, and
-// logs with a flush setting do not rely on it.
-func (l *Log) markFailure() {
-	l.failureUnmarked.Store(l.marks.add(failureMark) != nil)
-}
-
 // rewriteUnflushed writes the bytes beyond the recovery point again, and removes the failure mark. After a known failure it also
 // makes the log's end durable: the fsync that failed may have been that of a truncation.
 func (op *loader) rewriteUnflushed() error {
@@ -28,12 +22,12 @@ func (op *loader) rewriteUnflushed() error {
 			return fmt.Errorf("%s: %w", s.FileName(), err)
 		}
 	}
-	if op.afterFailure {
+	if op.trust.found.afterFailure {
 		if err := cutDurably(op.active.file, op.active.seg.size.Load()); err != nil {
 			return fmt.Errorf("%s: %w", op.active.seg.FileName(), err)
 		}
 	}
-	return op.marks.remove(failureMark)
+	return op.trust.endFailure()
 }
 
 func (op *loader) rewriteSegment(s *Segment) error {

@@ -17,7 +17,7 @@ func (l *Log) SegmentsShowStart() bool {
 
 // StoredRecoveryPoint is the recovery point for the checkpoint. It does not follow the log start offset past unflushed records, which a
 // crash can bring back. keeps I2
-func (l *Log) StoredRecoveryPoint() Offset { return min(l.RecoveryPoint(), l.durable.syncedEnd()) }
+func (l *Log) StoredRecoveryPoint() Offset { return min(l.RecoveryPoint(), l.trust.syncedEnd()) }
 
 // MarkDeleted renames the log's directory to its -delete form (durably); the caller removes it later.
 func (l *Log) MarkDeleted(newDir string) error {
@@ -28,7 +28,7 @@ func (l *Log) MarkDeleted(newDir string) error {
 	if err := l.syncParent(); err != nil {
 		return l.fail(err)
 	}
-	l.durable.forget(l.journal())
+	l.trust.forgetEntries()
 	place := *l.placement.Load()
 	place.Journal = nil // the partition's name may go to another log
 	l.placement.Store(&place)

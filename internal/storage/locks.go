@@ -69,6 +69,16 @@ func (l *Log) unlocked(step func() error) error {
 	return step()
 }
 
+// changeFiles locks the log's files, runs a step as unlocked does, and classifies its error. A failed or closed log runs no step.
+func (l *Log) changeFiles(step func() error) error {
+	l.lockFiles()
+	defer l.unlockFiles()
+	if err := l.usable(); err != nil {
+		return err
+	}
+	return l.diskError(l.unlocked(step))
+}
+
 // holdingAppends runs a step that the next append must wait for. The log is locked, and mu is released during the step. So reads and
 // flushes go on, but the segments, their records and the offsets of both ends stay as they are.
 func (l *Log) holdingAppends(step func() error) error {

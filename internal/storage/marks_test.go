@@ -24,7 +24,7 @@ func openForMarks(t *testing.T, fsys vfs.FS, dir string) *Log {
 func wantMarks(t *testing.T, l *Log, want []mark) {
 	t.Helper()
 	for m := range markCount {
-		if has := l.marks.has(m); has != slices.Contains(want, m) {
+		if has := l.trust.has(m); has != slices.Contains(want, m) {
 			t.Errorf("the log has %s: %v", markRules[m].file, has)
 		}
 	}
@@ -64,7 +64,7 @@ func TestWhatMarksSurvive(t *testing.T) {
 			mem := newMem(t)
 			l := openForMarks(t, mem, "/data/orders-3")
 			for _, m := range replicaMarks {
-				must.Succeed(t, l.setMark(m, true))
+				must.Succeed(t, l.trust.set(m, true))
 			}
 			switch event {
 			case "a power cut":
@@ -100,11 +100,11 @@ func TestMarksHaveTheFilesOf070(t *testing.T) {
 		failureMark: ".quire-failed",
 	}
 	for m := range markCount {
-		must.Succeed(t, l.setMark(m, true))
+		must.Succeed(t, l.trust.set(m, true))
 		if files := markFiles(l); !slices.Equal(files, []string{released[m]}) {
 			t.Errorf("the directory has %v, want %s", files, released[m])
 		}
-		must.Succeed(t, l.setMark(m, false))
+		must.Succeed(t, l.trust.set(m, false))
 	}
 	l.Abandon()
 	for _, m := range replicaMarks {

@@ -38,9 +38,10 @@ func OpenLog(o LogOptions) (*Log, error) {
 	owner := journal.Owner{
 		Flush: l.flushForJournal, Changed: l.journalChanged, StartWriteback: l.writeBackActive, WriteBack: l.writeBackInSteps,
 	}
-	l.durable = durability{partition: o.Partition, dir: dir, owner: owner}
+	l.trust.init(l, owner)
+	l.journaling.trust = &l.trust
 	l.flushTimer = newFlushTimer(&l.config, &l.background, o.FlushSlots, l.flushOnTime)
-	l.marks.dir, l.filter.dir, l.remote.partition = dir, dir, o.Partition
+	l.filter.dir, l.remote.partition = dir, o.Partition
 	l.active = activeWriter{
 		segmentContext: &l.shared, partition: o.Partition.Partition, headroom: headroom{Headroom: o.Headroom}, keepsMark: o.Limits != nil,
 	}
@@ -61,7 +62,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 	}
 	unlock := l.lockAndStop(forOpening)
 	err := op.run()
-	if err == nil && (op.afterFailure || (!o.Clean && !o.Metadata && o.Config.flushes())) {
+	if err == nil && (l.trust.found.afterFailure || (!o.Clean && !o.Metadata && o.Config.flushes())) {
 		err = op.rewriteUnflushed()
 	} else if err == nil && op.intact {
 		op.active.close()
@@ -75,7 +76,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 		err = l.replayJournal(o)
 	}
 	if err == nil {
-		err = op.settleDoubt()
+		err = l.trust.settleDoubt()
 	}
 	if err == nil && o.Config.Filter != nil {
 		err = op.checkFilterMark(o.Config.Filter)
@@ -104,7 +105,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 type loader struct {
 	*Log
 	clean         bool
-	afterFailure  bool // see LogOptions; the failure mark sets it too
+	afterFailure  bool // see LogOptions
 	logStart      Offset
 	recoveryPoint Offset
 	wantID        kmeta.UUID
@@ -122,9 +123,6 @@ type loader struct {
 	end          Offset
 	endKnown     bool // end is known, because the last segment was recovered
 	intact       bool // the active segment and its indexes are as a clean shutdown left them
-
-	bytesBeforeCut int64   // the log's size before a cut that put it in doubt, or 0
-	tornAt         *Offset // of an unfinished batch that was cut
 }
 
 // A listing is the files of a partition's directory.
@@ -167,7 +165,7 @@ func (op *loader) run() error {
 	if err := op.checkTopicID(); err != nil {
 		return err
 	}
-	if err := op.loadMarks(); err != nil {
+	if err := op.trust.load(op.files.marks, op.afterFailure); err != nil {
 		return err
 	}
 	if err := op.applyPlan(); err != nil {
@@ -196,7 +194,7 @@ func (op *loader) run() error {
 		return err
 	}
 	if op.newDir && op.placement.Load().Journal != nil && op.config.Load().Durable() {
-		if err := op.durable.renewMark(); err != nil {
+		if err := op.trust.renewJournalMark(); err != nil {
 			return err
 		}
 	}
@@ -206,7 +204,7 @@ func (op *loader) run() error {
 		}
 	}
 	op.active.nameSynced = op.created || op.clean // a clean shutdown fsynced the directory
-	op.durable.mark.synced = op.active.nameSynced
+	op.trust.journalMark.synced = op.active.nameSynced
 	if op.active.nameSynced {
 		op.syncedFirstBase.Store(int64(op.FirstBaseOffset()))
 	}
@@ -258,7 +256,7 @@ func (op *loader) listDir() error {
 				return err
 			}
 		case journal.ParseMark(name) != 0:
-			op.durable.foundMark(name)
+			op.trust.foundJournalMark(name)
 		case name == logfile.PartitionMetadata:
 			op.files.meta = true
 		case strings.HasSuffix(name, logfile.CleanedSuffix) || strings.HasSuffix(name, logfile.SwapSuffix) ||
@@ -445,9 +443,9 @@ func (op *loader) deriveState() error {
 			return err
 		}
 	}
-	op.lostFlushed = len(segs) == 0 && !op.newDir || len(segs) > 0 && op.end < op.recoveryPoint
+	op.trust.found.lostFlushed = (len(segs) == 0 && !op.newDir) || (len(segs) > 0 && op.end < op.recoveryPoint)
 	if op.lostActive && !op.clean { // after a clean shutdown, the recovery point shows whether it had records
-		op.lostFlushed = true
+		op.trust.found.lostFlushed = true
 		op.event(EventLogShorter, op.end, "its last segment was missing, with the offsets from %d on", op.end)
 	}
 	if len(segs) > 0 && op.end < op.logStart {
@@ -496,7 +494,7 @@ func (op *loader) deriveState() error {
 	if op.clean {
 		rp = op.end
 	}
-	op.durable.setSynced(rp)
+	op.trust.setSynced(rp)
 	op.Log.recoveryPoint.Store(int64(max(rp, start)))
 	return op.loadProducers(segs, start)
 }

@@ -65,7 +65,7 @@ func (op *loader) recoverSegment(segs []*Segment, i int, unflushed bool, why str
 		expect = b.Last + 1
 		batches++
 		if unflushed && b.Last >= op.recoveryPoint {
-			op.noteZeros(e, pos)
+			op.trust.noteZeros(e, pos)
 		}
 		builder.Add(b.Pos, b.Size, b.Last, e.MaxTimestamp())
 		// The entries for unflushed batches may be missing or outdated. Assigning drops all later entries, which is
@@ -106,13 +106,15 @@ func (op *loader) recoverSegment(segs []*Segment, i int, unflushed bool, why str
 	if torn {
 		corrupt := &CorruptError{op.partition, s.FileName(), valid, expect - 1, fault}
 		op.event(EventRecover, expect, "%v: %d bytes cut", corrupt, size-valid)
-		if err := op.distrustCache(f, valid, size); err != nil {
-			return err
+		cut := segmentCut{
+			file: f, pos: valid, size: size, next: expect,
+			follows:      follows,
+			wasFsynced:   expect < op.recoveryPoint,
+			namedFirst:   op.active.mark.CRCOf(expect) != 0,
+			hasSyncedEnd: op.files.syncedEnd,
 		}
-		if !follows {
-			if err := op.noteCut(f, valid, size, expect); err != nil {
-				return err
-			}
+		if err := op.trust.beforeCut(cut); err != nil {
+			return err
 		}
 		if unflushed && !follows && i+1 < len(segs) {
 			if err := op.removeAfter(segs, i); err != nil {

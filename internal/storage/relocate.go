@@ -75,7 +75,7 @@ type Relocation struct {
 // Regions of the old files stay readable.
 func (r Rewrite) Relocate(to Relocation) error {
 	l := r.log
-	defer l.durable.notify()
+	defer l.trust.notify()
 	l.syncMu.Lock()
 	defer l.syncMu.Unlock()
 	return l.WithLock(func(h Locked) error {
@@ -87,8 +87,8 @@ func (r Rewrite) Relocate(to Relocation) error {
 		if err != nil {
 			return l.diskError(err)
 		}
-		if err := l.coverZeros(); err != nil {
-			return err
+		if err := l.trust.coverAllZeros(); err != nil {
+			return l.dirSyncError(err)
 		}
 		if err := to.Prepare(h.View); err != nil {
 			return err
@@ -118,8 +118,7 @@ func (l *Log) switchDir(to Relocation) error {
 		return l.fail(err)
 	}
 	l.dir.SetName(to.Dir)
-	l.durable.forget(l.journal()) // the copy has no mark
-	l.marks.moved()
+	l.trust.moved()
 	l.placement.Store(&to.LogDir)
 	active := segs[len(segs)-1]
 	f, err := active.Acquire()
@@ -128,7 +127,7 @@ func (l *Log) switchDir(to Relocation) error {
 	}
 	l.active.continueIn(active, f)
 	l.segments.Store(segs)
-	l.durable.setSynced(l.EndOffset())
+	l.trust.setSynced(l.EndOffset())
 	l.recoveryPoint.Store(l.end.Load())
 	return nil
 }

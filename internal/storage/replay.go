@@ -12,13 +12,13 @@ import (
 // The log was opened without its stored start offset, which may lie beyond that end.
 func (l *Log) replayJournal(o LogOptions) error {
 	end := l.EndOffset()
-	loss, err := o.Journal.Replay(l.partition, l.durable.mark.token, journal.Target{End: l.EndOffset, Append: l.appendReplayed})
+	loss, err := o.Journal.Replay(l.partition, l.trust.journalMark.token, journal.Target{End: l.EndOffset, Append: l.appendReplayed})
 	if err != nil {
 		return fmt.Errorf("replaying the journal: %w", err)
 	}
 	if l.EndOffset() > end {
 		l.event(EventRecover, end, "offsets %d to %d were restored from the journal", end, l.EndOffset()-1)
-		l.lostFlushed = l.lostFlushed && l.EndOffset() < o.RecoveryPoint
+		l.trust.found.lostFlushed = l.trust.found.lostFlushed && l.EndOffset() < o.RecoveryPoint
 	}
 	if loss != nil {
 		l.event(EventJournalDamaged, l.EndOffset(), "acknowledged records from offset %d on may be lost: %v", l.EndOffset(), loss)
@@ -26,13 +26,13 @@ func (l *Log) replayJournal(o LogOptions) error {
 			return err
 		}
 	}
-	if l.durable.mark.token != 0 {
+	if l.trust.journalMark.token != 0 {
 		if err := l.syncs.Do(true, l.sync); err != nil {
 			return err
 		}
 	}
 	defer l.lockAndStop(forOpening)()
-	if err := l.durable.withdraw(o.Journal); err != nil {
+	if err := l.trust.withdrawEntries(); err != nil {
 		return err
 	}
 	if o.LogStart > l.EndOffset() {

@@ -77,7 +77,7 @@ func (l *Log) finishedRollMarks() []string {
 // syncBeforeGap fsyncs the active segment before a roll whose mark gives no end, if the log relies on the journal. A replay could not
 // fill a gap before the next segment. appendMu is held.
 func (l *Log) syncBeforeGap() error {
-	if !l.durable.journaled() {
+	if !l.trust.journaled() {
 		return nil
 	}
 	if err := l.active.seg.sync(false); err != nil {

@@ -25,6 +25,14 @@ func memDir(t *testing.T) *logfile.Dir {
 	return logfile.NewDir(fsys, "/data/t-0")
 }
 
+// A journalOnly is a log that has nothing but a journal.
+type journalOnly struct {
+	trustedLog
+	j *journal.Journal
+}
+
+func (l journalOnly) journal() *journal.Journal { return l.j }
+
 func TestDurabilityJoinsSegmentsAndJournal(t *testing.T) {
 	dir := memDir(t)
 	j, err := journal.Open(journal.Options{FS: dir.FS, Dir: "/data", Log: slog.New(slog.DiscardHandler)})
@@ -37,43 +45,45 @@ func TestDurabilityJoinsSegmentsAndJournal(t *testing.T) {
 		}
 	}()
 	owner := journal.Owner{Flush: func() error { return nil }, Changed: func() {}, StartWriteback: func() {}}
-	d := &durability{dir: dir, owner: owner}
+	trust := &endTrust{log: journalOnly{j: j}, dir: dir, owner: owner}
+	w := &journalWriter{trust: trust}
 	expect := func(when string, logEnd, end Offset, needsFlush bool) {
 		t.Helper()
-		d.awaitEntries()
-		if d.end() != end || d.needsFlush(logEnd) != needsFlush {
-			t.Fatalf("%s: durable below %d, needs a flush: %v; want %d and %v", when, d.end(), d.needsFlush(logEnd), end, needsFlush)
+		w.awaitEntries()
+		if trust.durableEnd() != end || w.needsFlush(logEnd) != needsFlush {
+			t.Fatalf("%s: durable below %d, needs a flush: %v; want %d and %v",
+				when, trust.durableEnd(), w.needsFlush(logEnd), end, needsFlush)
 		}
 	}
-	if newMark := d.add(j, 0, 1, []byte("a")); !newMark {
+	if newMark := w.add(j, 0, 1, []byte("a")); !newMark {
 		t.Fatal("the first append did not ask for an fsync of the directory")
 	}
 	expect("before the mark is durable", 1, 0, true)
-	d.setSynced(1)
-	d.add(j, 1, 2, []byte("b"))
+	trust.setSynced(1)
+	w.add(j, 1, 2, []byte("b"))
 	expect("after the first flush", 2, 2, false)
-	d.add(nil, 2, 3, []byte("c"))
-	d.add(j, 3, 4, []byte("d"))
+	w.add(nil, 2, 3, []byte("c"))
+	w.add(j, 3, 4, []byte("d"))
 	expect("after an append that was left out", 4, 1, true)
-	d.setSynced(3)
+	trust.setSynced(3)
 	expect("after the segments have that append", 4, 4, false)
-	if err := d.withdraw(j); err != nil {
+	if err := trust.withdrawEntries(); err != nil {
 		t.Fatal(err)
 	}
 	expect("after the withdrawal", 4, 3, true)
 
-	d.setSynced(4)
+	trust.setSynced(4)
 	flush := func(end Offset) {
-		d.beginFlush()
-		d.setSynced(end)
+		w.beginFlush()
+		trust.setSynced(end)
 	}
-	d.add(j, 4, 5, make([]byte, journal.LargeRoundBytes+1))
+	w.add(j, 4, 5, make([]byte, journal.LargeRoundBytes+1))
 	expect("after a large append", 5, 4, true)
 	flush(5)
-	d.add(j, 5, 6, []byte("e"))
+	w.add(j, 5, 6, []byte("e"))
 	expect("after a large flush", 6, 5, true)
 	flush(6)
-	d.add(j, 6, 7, []byte("f"))
+	w.add(j, 6, 7, []byte("f"))
 	expect("after a small flush", 7, 7, false)
 }
 

@@ -14,7 +14,7 @@ import (
 
 // syncedEndName is a file of the metadata log with the offset at which its last fsync ended: an int64 and its CRC-32, big-endian.
 // Nothing from there on was acknowledged. Kafka and older releases would not keep it current, so it has a name that they remove.
-// For the file of that name in other logs, see zeroWrites.
+// For the file of that name in other logs, see trustzeros.go.
 const (
 	syncedEndName  = "09223372036854775807.synced-end" + logfile.CleanedSuffix
 	syncedEndBytes = 12

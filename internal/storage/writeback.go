@@ -39,7 +39,7 @@ func (l *Log) writeBackActive() {
 // writeBackInSteps has the disk write what the active segment has got since the last flush, as background work.
 func (l *Log) writeBackInSteps(hurry func() bool) error {
 	l.mu.Lock()
-	segs, unflushed := l.list(), int64(l.durable.roundBytes)
+	segs, unflushed := l.list(), int64(l.journaling.roundBytes)
 	l.mu.Unlock()
 	active := segs[len(segs)-1]
 	size := active.Size()
@@ -70,9 +70,9 @@ func (l *Log) PostponeFlush(bytes int) (resume func()) {
 	if bytes <= journal.LargeRoundBytes || l.config.Load().EarlyWriteback || j == nil || j.HasRounds() {
 		return nil
 	}
-	l.durable.postponed.Add(1)
+	l.journaling.postponed.Add(1)
 	return func() {
-		l.durable.postponed.Add(-1)
+		l.journaling.postponed.Add(-1)
 		l.flushUnjournaled()
 	}
 }

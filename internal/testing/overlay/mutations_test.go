@@ -50,9 +50,10 @@ var historyMutations = []mutation{
 var journalMutations = []mutation{
 	{"a group that finds the journal full counts for nothing", "storage/journal/group.go",
 		"if err == nil {\n\t\t\ts.synced", "if err == nil || errors.Is(err, errFull) {\ns.synced"},
-	{"MakeDurable flushes what the journal lacks", "storage/journaling.go", "if l.durable.end() >= end {", "if l.durable.journaled() {"},
+	{"MakeDurable flushes what the journal lacks", "storage/journaling.go",
+		"if l.trust.durableEnd() >= end {", "if l.trust.journaled() {"},
 	{"the entries of a failed log are parked", "storage/journal/park.go", "if len(stuck) == 0 {", "if true {"},
-	{"the journal waits for a durable mark", "storage/durability.go", " && d.syncedEnd() >= d.mark.syncedWith:", ":"},
+	{"the journal waits for a durable mark", "storage/journalwriter.go", " && w.trust.takesEntries():", ":"},
 }
 
 // markerMutations must be noticed by the marker histories.

@@ -24,19 +24,21 @@ type zeroWrites struct {
 	named   bool       // the file's name is durable
 }
 
-// noteZeros takes batches that lie at pos in a segment, and are not flushed yet. mu is held.
-func (l *Log) noteZeros(batches []byte, pos int64) {
-	if l.metadata || !l.Durable() {
+// noteZeros takes batches that lie at pos in a segment, and are not flushed yet. Log.mu is held.
+func (t *endTrust) noteZeros(batches []byte, pos int64) {
+	if t.metadata || !t.config.Load().Durable() {
 		return
 	}
-	var hasBlank bool
-	if hasBlank, l.zeros.endsBlank = logfile.MayLookUnwritten(batches, pos); hasBlank {
-		l.zeros.written++
+	hasBlank, endsBlank := logfile.MayLookUnwritten(batches, pos)
+	t.zeros.endsBlank = endsBlank
+	if hasBlank {
+		t.zeros.written++
 	}
 }
 
-// count returns the writes that an fsync must cover if it begins now. Log.mu is held.
-func (z *zeroWrites) count() uint64 {
+// countZeros returns the writes that an fsync must cover if it begins now. Log.mu is held.
+func (t *endTrust) countZeros() uint64 {
+	z := &t.zeros
 	if z.endsBlank {
 		z.written++
 		z.endsBlank = false
@@ -44,23 +46,21 @@ func (z *zeroWrites) count() uint64 {
 	return z.written
 }
 
-// coverZeros precedes the loss of the log's journal entries without a flush. mu is held.
-func (l *Log) coverZeros() error {
-	if err := l.zeros.cover(l.dir, l.EndOffset(), l.zeros.count(), true); err != nil {
-		return l.dirSyncError(err)
-	}
-	return nil
+// coverAllZeros precedes the loss of the log's journal entries without a flush. Log.mu is held.
+func (t *endTrust) coverAllZeros() error {
+	return t.coverZeros(t.log.EndOffset(), t.countZeros(), true)
 }
 
-// cover follows an fsync up to end, which began after that many writes and covered all of them or some.
+// coverZeros follows an fsync up to end, which began after that many writes and covered all of them or some.
 // A full disk must not stop a flush, so the next one tries again.
-func (z *zeroWrites) cover(dir *logfile.Dir, end Offset, written uint64, all bool) error {
+func (t *endTrust) coverZeros(end Offset, written uint64, all bool) error {
+	z := &t.zeros
 	z.mu.Lock()
 	defer z.mu.Unlock()
 	if written <= z.covered {
 		return nil
 	}
-	stored, err := z.store(dir, end)
+	stored, err := z.store(t.dir, end)
 	if vfs.Exhausted(err) && !vfs.NoDescriptor(err) {
 		return nil
 	}
@@ -89,11 +89,11 @@ func (z *zeroWrites) store(dir *logfile.Dir, end Offset) (stored bool, _ error) 
 	return stored, err
 }
 
-// mayHaveZeros reports whether the batch of an offset may have been fsynced with a sector of zeros.
-func (op *loader) mayHaveZeros(offset Offset) (bool, error) {
-	if !op.files.syncedEnd {
+// mayHaveZeros reports whether the batch at a cut may have been fsynced with a sector of zeros.
+func (t *endTrust) mayHaveZeros(c segmentCut) (bool, error) {
+	if !c.hasSyncedEnd {
 		return false, nil
 	}
-	end, err := readSyncedEnd(op.dir.FS, op.Dir())
-	return offset < end, err
+	end, err := readSyncedEnd(t.dir.FS, t.dir.Name())
+	return c.next < end, err
 }
