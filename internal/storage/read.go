@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/storage/batchfile"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
@@ -158,71 +159,75 @@ func (l *Log) readSegment(s *Segment, next, offset, limit Offset, o ReadOptions)
 	if next >= 0 {
 		end = next
 	}
-	first, ok, err := s.locate(f, offset, size)
+	first, found, err := s.locate(f, offset, size)
 	if err != nil {
 		return d, false, err
 	}
 	// Compaction leaves gaps, but so does damage that hides a batch from the search.
-	want := span{offset: offset, from: first.Pos, size: size, end: end, afterGap: !ok || first.First > offset}
-	if !ok {
-		want.from, want.to = size, size
-		if _, err = l.verify(s, f, want); err == nil && s.Damaged() { // the segments after it may be missing
-			err = &CorruptError{l.partition, s.FileName(), size, offset - 1, errAwaitsRepair}
-		}
-		return d, false, err
+	want := span{offset: offset, from: first.Pos, size: size, end: end, afterGap: !found || first.First > offset}
+	r := localRead{log: l, seg: s, file: f, first: first, want: want}
+	if !found {
+		return d, false, r.checkNoBatch()
 	}
 	if first.Last >= limit {
-		if want.to = first.Pos + first.Size; want.afterGap || first.Last >= end { // a consumer would wait at such a batch forever
-			_, err = l.verify(s, f, want)
-		}
-		return Data{First: offset, UpperBound: offset}, true, err
+		return Data{First: offset, UpperBound: offset}, true, r.checkWithheld()
 	}
-	stop, bound := size, end
+	n, bound, fits, err := r.measure(limit, o)
+	if err != nil {
+		return d, false, err
+	}
+	if !fits {
+		return Data{First: first.First, UpperBound: first.First}, true, nil
+	}
+	n, err = r.trustedBytes(n, o)
+	if err != nil {
+		return d, false, err
+	}
+	return Data{
+		Regions: []vfs.Region{{File: view, Pos: first.Pos, Len: n}}, Size: n,
+		First: first.First, UpperBound: bound, held: s,
+	}, true, nil
+}
+
+// A localRead is a read from one segment, after the search for its first batch. measure finds its bytes, and the methods in
+// verifiedread.go decide whether to trust them.
+type localRead struct {
+	log   *Log
+	seg   *Segment
+	file  vfs.File
+	first batchfile.Location // if the search has found one
+	want  span               // without its field to, which each check sets
+}
+
+// measure returns how many bytes from the first batch on are within limit and o.MaxBytes, and an offset above all of theirs.
+// fits is false if o leaves no room for the first batch.
+func (r *localRead) measure(limit Offset, o ReadOptions) (n int64, bound Offset, fits bool, err error) {
+	stop, bound := r.want.size, r.want.end
 	if bound > limit {
-		b, beyond, err := s.locate(f, limit, size)
+		b, beyond, err := r.seg.locate(r.file, limit, r.want.size)
 		if err != nil {
-			return d, false, err
+			return 0, 0, false, err
 		}
 		if beyond {
 			stop = b.Pos
 		}
 		bound = limit
 	}
-	n := stop - first.Pos
-	if n > o.MaxBytes {
-		n = max(o.MaxBytes, 0)
-		if o.MinOneBatch && n < first.Size {
-			n = first.Size
-		}
-		if n < first.Size { // keeps I40
-			return Data{First: first.First, UpperBound: first.First}, true, nil
-		}
-		if l.anyAborted.Load() {
-			if bound, err = s.upperBound(f, first.Pos+n, size, bound); err != nil {
-				return d, false, err
-			}
-		}
+	n = stop - r.first.Pos
+	if n <= o.MaxBytes {
+		return n, bound, true, nil
 	}
-	if want.to = first.Pos + n; o.unverified {
-		want.to = first.Pos + first.Size
+	n = max(o.MaxBytes, 0)
+	if o.MinOneBatch && n < r.first.Size {
+		n = r.first.Size
 	}
-	if want.afterGap || (!o.unverified && !l.trusts(s, first.Pos, o)) {
-		sound, err := l.verify(s, f, want)
-		if err != nil {
-			return d, false, err
-		}
-		if sound < want.to {
-			n = sound - first.Pos
-		}
-	} else if !l.metadata && !s.isFresh(first.Pos) { // no CRC shows the reader that the file is another one; keeps I37
-		if err := l.checkIdentity(s, f); err != nil {
-			return d, false, err
-		}
+	if n < r.first.Size { // keeps I40
+		return 0, 0, false, nil
 	}
-	return Data{
-		Regions: []vfs.Region{{File: view, Pos: first.Pos, Len: n}}, Size: n,
-		First: first.First, UpperBound: bound, held: s,
-	}, true, nil
+	if r.log.anyAborted.Load() {
+		bound, err = r.seg.upperBound(r.file, r.first.Pos+n, r.want.size, bound)
+	}
+	return n, bound, true, err
 }
 
 // ReadRemote reads the copy that remote storage has of an offset, also if a local segment has it too. Its errors are *RemoteError.

@@ -73,6 +73,54 @@ type span struct {
 	afterGap bool   // no batch was found that holds offset
 }
 
+// checkNoBatch is for a read that has found no batch. It returns an error unless the read may go on in the next segment. keeps I33
+func (r *localRead) checkNoBatch() error {
+	want := r.want
+	want.from, want.to = want.size, want.size
+	if _, err := r.log.verify(r.seg, r.file, want); err != nil {
+		return err
+	}
+	if r.seg.Damaged() { // the segments after it may be missing
+		return &CorruptError{r.log.partition, r.seg.FileName(), want.size, want.offset - 1, errAwaitsRepair}
+	}
+	return nil
+}
+
+// checkWithheld is for a read that is empty because its first batch reaches the limit. It verifies a batch whose offsets look wrong:
+// a consumer would wait at such a batch forever.
+func (r *localRead) checkWithheld() error {
+	want := r.want
+	if !want.afterGap && r.first.Last < want.end {
+		return nil
+	}
+	want.to = r.first.Pos + r.first.Size
+	_, err := r.log.verify(r.seg, r.file, want)
+	return err
+}
+
+// trustedBytes returns how many of the n bytes from the first batch on the read may return. keeps I33
+func (r *localRead) trustedBytes(n int64, o ReadOptions) (int64, error) {
+	l, s, want := r.log, r.seg, r.want
+	want.to = r.first.Pos + n
+	if o.unverified {
+		want.to = r.first.Pos + r.first.Size
+	}
+	if want.afterGap || (!o.unverified && !l.trusts(s, r.first.Pos, o)) {
+		sound, err := l.verify(s, r.file, want)
+		if err != nil {
+			return 0, err
+		}
+		if sound < want.to {
+			n = sound - r.first.Pos
+		}
+	} else if !l.metadata && !s.isFresh(r.first.Pos) { // no CRC shows the reader that the file is another one; keeps I37
+		if err := l.checkIdentity(s, r.file); err != nil {
+			return 0, err
+		}
+	}
+	return n, nil
+}
+
 // verify checks the batches of a span, and returns how far they are sound. It returns a *CorruptError if the first one is not,
 // or if a batch with the offset may be hidden by damage before it.
 //
