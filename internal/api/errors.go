@@ -67,6 +67,9 @@ func errorCode(err error) (code int16, message string) {
 	if err == nil {
 		return codeNone, ""
 	}
+	if k, ok := err.(*kerr.Error); ok { // without the allocations below
+		return k.Code, ""
+	}
 	var (
 		invalid   *record.InvalidError
 		format    *record.FormatError

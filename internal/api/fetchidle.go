@@ -18,7 +18,7 @@ const reviewInterval = 30 * time.Second
 
 // isCurrent reports whether the client knows all that a read has found.
 func (p *fetchPart) isCurrent(head *fetchRequest) bool {
-	return p.silent && p.result.atEnd != nil && !(head.fromFollower() && p.hasNews())
+	return p.silent && p.result.AtEnd != nil && !(head.fromFollower() && p.hasNews())
 }
 
 // makeIdle is called with mu held.
@@ -27,7 +27,7 @@ func (s *fetchSession) makeIdle(head *fetchRequest, part *fetchPart) {
 	if s.dropped || p.forgotten || p.idle != nil || p.ask != part.ask { // the last three happen if a later request has overtaken this one
 		return
 	}
-	p.idle = s.idle.Add(part.result.atEnd, part.result.changes, max(head.replica, -1), p)
+	p.idle = s.idle.Add(part.result.AtEnd, part.result.Changes, max(head.replica, -1), p)
 }
 
 // activate is called with mu held.

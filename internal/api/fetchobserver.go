@@ -20,10 +20,10 @@ func (h *Data) observeFetch(req *wire.Request, img *metadata.Image, s *fetchStat
 	}
 	for i := range s.parts {
 		switch p := &s.parts[i]; {
-		case p.result.data.Size > 0:
+		case p.result.Data.Size > 0:
 			t := s.head.topic(img, p.key)
-			h.Observer.Fetched(t, p.result.data.Size)
-			client.Fetched(t.Name, p.result.data.Size)
+			h.Observer.Fetched(t, p.result.Data.Size)
+			client.Fetched(t.Name, p.result.Data.Size)
 		case p.result.code == codeNone && (i == 0 || !p.sameTopic(&s.parts[i-1])): // a consumer at the end reads the topic too
 			if t := s.head.topic(img, p.key); t != nil {
 				client.Fetched(t.Name, 0)
@@ -53,7 +53,7 @@ func (h *Data) noteReadings(ctx context.Context, req *wire.Request, img *metadat
 		if t := s.head.topic(img, p.key); t != nil && !p.refused && p.result.code == codeNone {
 			conn.Note(readings.Fetch{
 				Partition: readings.Partition{Topic: t.ID, Number: p.key.partition},
-				Offset:    p.ask.offset, Served: p.result.data.Size > 0 && throttle == 0, Throttle: throttle,
+				Offset:    p.ask.offset, Served: p.result.Data.Size > 0 && throttle == 0, Throttle: throttle,
 			}, now)
 		}
 	}

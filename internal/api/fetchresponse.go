@@ -85,14 +85,14 @@ func (s *fetchState) encodePartition(p *fetchPart, req *wire.Request, img *metad
 	b := s.body.Buf
 	b = binary.BigEndian.AppendUint32(b, uint32(p.key.partition))
 	b = binary.BigEndian.AppendUint16(b, uint16(code))
-	b = binary.BigEndian.AppendUint64(b, uint64(r.highWatermark))
-	b = binary.BigEndian.AppendUint64(b, uint64(r.lastStable))
+	b = binary.BigEndian.AppendUint64(b, uint64(r.HighWatermark))
+	b = binary.BigEndian.AppendUint64(b, uint64(r.LastStable))
 	if version >= 5 {
-		b = binary.BigEndian.AppendUint64(b, uint64(r.logStart))
+		b = binary.BigEndian.AppendUint64(b, uint64(r.LogStart))
 	}
 	if r.lists {
-		b = wire.AppendArrayLen(b, len(r.aborted), flexible)
-		for _, a := range r.aborted {
+		b = wire.AppendArrayLen(b, len(r.Aborted), flexible)
+		for _, a := range r.Aborted {
 			b = binary.BigEndian.AppendUint64(b, uint64(a.ProducerID))
 			b = binary.BigEndian.AppendUint64(b, uint64(a.FirstOffset))
 			b = wire.AppendNoTags(b, flexible)
@@ -102,13 +102,13 @@ func (s *fetchState) encodePartition(p *fetchPart, req *wire.Request, img *metad
 	}
 	if version >= fetchReplicaMin {
 		readFrom := int32(-1)
-		if r.redirects {
-			readFrom = r.readFrom
+		if r.Redirects {
+			readFrom = r.ReadFrom
 		}
 		b = binary.BigEndian.AppendUint32(b, uint32(readFrom))
 	}
-	s.body.Buf = wire.AppendBytesLen(b, int(r.data.Size), flexible)
-	for _, region := range r.data.Regions {
+	s.body.Buf = wire.AppendBytesLen(b, int(r.Data.Size), flexible)
+	for _, region := range r.Data.Regions {
 		s.body.AddRegion(region)
 	}
 	if !flexible {
@@ -116,15 +116,15 @@ func (s *fetchState) encodePartition(p *fetchPart, req *wire.Request, img *metad
 	}
 	b = s.body.Buf
 	switch {
-	case r.diverges:
+	case r.Diverges:
 		// Tag 0, DivergingEpoch: int32 epoch, int64 end offset, no tags.
 		b = append(b, 1, 0, 13)
-		b = binary.BigEndian.AppendUint32(b, uint32(r.divergeEpoch))
-		b = binary.BigEndian.AppendUint64(b, uint64(r.divergeEnd))
+		b = binary.BigEndian.AppendUint32(b, uint32(r.DivergeEpoch))
+		b = binary.BigEndian.AppendUint64(b, uint64(r.DivergeEnd))
 		b = append(b, 0)
 	case version >= fetchLeadersMin && (r.code == codeNotLeaderOrFollower || r.code == codeFencedLeaderEpoch):
-		if r.metadata != nil {
-			b = leaders.appendLeader(b, 1, r.metadata)
+		if r.Leader != nil {
+			b = leaders.appendLeader(b, 1, r.Leader)
 		} else {
 			b = leaders.append(b, 1, img, s.head.topic(img, p.key), p.key.partition)
 		}

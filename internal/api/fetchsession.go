@@ -229,15 +229,15 @@ func (s *fetchSession) moveBack(p *sessionPartition) {
 // recordResponse stores the offsets that the client is sent for a partition, and reports whether an incremental response must
 // include the partition.
 func (p *sessionPartition) recordResponse(r *fetched, follower bool) (must bool) {
-	must = r.data.Size > 0 || r.diverges || r.redirects
-	if p.highWatermark != r.highWatermark {
-		p.highWatermark, must = r.highWatermark, true
+	must = r.Data.Size > 0 || r.Diverges || r.Redirects
+	if p.highWatermark != int64(r.HighWatermark) {
+		p.highWatermark, must = int64(r.HighWatermark), true
 	}
-	if p.logStart != r.logStart {
-		p.logStart, must = r.logStart, true
+	if p.logStart != int64(r.LogStart) {
+		p.logStart, must = int64(r.LogStart), true
 	}
 	// A follower that has to truncate ignores the high watermark, because its records below it may be the wrong ones.
-	if r.code != codeNone || (follower && r.diverges) {
+	if r.code != codeNone || (follower && r.Diverges) {
 		p.highWatermark, must = -1, true // the next response without an error sends it again
 	}
 	return must

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/quire-log/quire/internal/replica"
 )
 
 func TestSessionEpochs(t *testing.T) {
@@ -116,18 +118,18 @@ func TestSessionsFollowTheirRequests(t *testing.T) {
 				if p.key.partition != m.partition || p.ask.offset != m.offset {
 					t.Fatalf("epoch %d, place %d: partition %d at %d, want %d at %d", epoch, i, p.key.partition, p.ask.offset, m.partition, m.offset)
 				}
-				r := fetched{highWatermark: rapid.Int64Range(0, 1).Draw(t, "high watermark"), logStart: 0}
+				r := fetched{HighWatermark: replica.Offset(rapid.Int64Range(0, 1).Draw(t, "high watermark")), LogStart: 0}
 				if rapid.Bool().Draw(t, "data") {
-					r.data.Size = 10
+					r.Data.Size = 10
 				}
 				if rapid.IntRange(0, 5).Draw(t, "error") == 0 {
 					r = fetchFailed(codeOffsetOutOfRange)
 				}
 				p.result = r
-				must := r.data.Size > 0 || r.code != codeNone || r.highWatermark != m.highWatermark || m.known || m.errored
+				must := r.Data.Size > 0 || r.code != codeNone || int64(r.HighWatermark) != m.highWatermark || m.known || m.errored
 				silent = append(silent, !must)
-				m.highWatermark, m.errored, m.known = r.highWatermark, r.code != codeNone, false
-				if r.data.Size > 0 {
+				m.highWatermark, m.errored, m.known = int64(r.HighWatermark), r.code != codeNone, false
+				if r.Data.Size > 0 {
 					move = append(move, *m)
 				} else {
 					stay = append(stay, *m)
@@ -226,7 +228,7 @@ func TestFollowerSessionDisplacesConsumer(t *testing.T) {
 }
 
 func TestOnlyAnErrorMakesASessionRepeatAPartition(t *testing.T) {
-	for _, first := range []fetched{{diverges: true}, {redirects: true}, {code: codeOffsetOutOfRange}} {
+	for _, first := range []fetched{{Diverges: true}, {Redirects: true}, {code: codeOffsetOutOfRange}} {
 		var p sessionPartition
 		listed, repeated := p.recordResponse(&first, false), p.recordResponse(&fetched{}, false)
 		if !listed || repeated != (first.code != codeNone) {
@@ -237,8 +239,8 @@ func TestOnlyAnErrorMakesASessionRepeatAPartition(t *testing.T) {
 
 func TestAFollowerGetsTheHighWatermarkAgainAfterItsTruncation(t *testing.T) {
 	var p sessionPartition
-	p.recordResponse(&fetched{highWatermark: 5, diverges: true}, true)
-	if !p.recordResponse(&fetched{highWatermark: 5}, true) {
+	p.recordResponse(&fetched{HighWatermark: 5, Diverges: true}, true)
+	if !p.recordResponse(&fetched{HighWatermark: 5}, true) {
 		t.Error("the response after a diverging epoch omits the partition")
 	}
 }

@@ -20,9 +20,10 @@ func (h *Data) fetch(ctx context.Context, req *wire.Request, s *fetchState) *met
 		head.maxBytes = min(head.maxBytes, h.fetchQuotaBytes(req))
 	}
 	head.minBytes = min(head.minBytes, head.maxBytes)
+	head.reader = h.readerOf(head)
 	img := h.Image()
 	head.admit(img, s.parts)
-	if enough := h.read(s, img, withRecords); enough || head.maxWaitMs <= 0 {
+	if enough := h.read(s, img, replica.WithRecords); enough || head.maxWaitMs <= 0 {
 		return img
 	}
 	return h.awaitRecords(ctx, s)
@@ -44,8 +45,8 @@ func (h *Data) awaitRecords(ctx context.Context, s *fetchState) *metadata.Image 
 		// Looking again finds the records that arrived between the first read and the start of the watch.
 		img := h.Image()
 		ended := s.idlers != nil && !h.takeChanged(s, img, waiter)
-		worthReading := ended || !gathers || h.read(s, img, positionsOnly)
-		if worthReading && (h.read(s, img, withRecords) || ended) {
+		worthReading := ended || !gathers || h.read(s, img, replica.PositionsOnly)
+		if worthReading && (h.read(s, img, replica.WithRecords) || ended) {
 			return img
 		}
 		if first {
@@ -56,7 +57,7 @@ func (h *Data) awaitRecords(ctx context.Context, s *fetchState) *metadata.Image 
 		case <-idleChanged:
 		case <-timer.C:
 			if gathers || head.fromFollower() { // a move of the high watermark does not wake a follower
-				h.read(s, img, withRecords)
+				h.read(s, img, replica.WithRecords)
 			}
 			return img
 		case <-ctx.Done():
@@ -82,13 +83,13 @@ func (s *fetchState) hasBacklog() bool {
 	var available, sendable int64
 	for i := range s.parts {
 		p := &s.parts[i]
-		if p.result.log == nil {
+		if p.result.Log == nil {
 			continue
 		}
 		if p.meter == nil {
 			p.meter = new(storage.BacklogMeter)
 		}
-		backlog, err := p.meter.Measure(p.result.log, replica.Offset(p.ask.offset), p.result.limit)
+		backlog, err := p.meter.Measure(p.result.Log, replica.Offset(p.ask.offset), p.result.Limit)
 		if err != nil { // the next read meets it too, and reports it
 			return true
 		}

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/wire"
 )
 
@@ -68,13 +67,4 @@ func (h *leaderHints) appendNodes(b []byte, n *Node, img *metadata.Image, conn *
 	b = append(b, 1, 0)
 	b = binary.AppendUvarint(b, uint64(len(list)))
 	return append(b, list...)
-}
-
-// knownLeader returns the metadata for a leader hint. A leader that may have been replaced names no leader, so that clients
-// fetch metadata.
-func knownLeader(p *replica.Partition) *metadata.Partition {
-	if p.MayBeReplaced() {
-		return &metadata.Partition{Leader: -1, LeaderEpoch: -1}
-	}
-	return p.Metadata()
 }

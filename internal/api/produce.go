@@ -18,7 +18,6 @@ import (
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/security/acl"
-	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/wire"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
@@ -68,8 +67,6 @@ type produceWalk struct {
 	id                 kmeta.UUID
 	partition          int32
 	records            []byte // nil if the field is null
-
-	registryDeadline time.Time // of all waits for the schema registry; zero before the first
 }
 
 func walkProduce(req *wire.Request) produceWalk {
@@ -118,9 +115,8 @@ func (w *produceWalk) nextPartition() bool {
 // produced is the result for one partition of a request.
 type produced struct {
 	partition *replica.Partition
-	await     replica.Offset // the end of the batch, until it may be acknowledged; 0: nothing to wait for
-	epoch     replica.Epoch  // the leader epoch before the append
-	index     int32          // the partition's number
+	ack       replica.Ack // pending until the batch may be acknowledged
+	index     int32       // the partition's number
 	code      int16
 	err       error // the append's error, for the record error messages
 	base      int64
@@ -144,6 +140,7 @@ type produceState struct {
 	topics     []producedTopic
 	results    []produced
 	checks     []txnCheck // one for each partition, in order; empty if no batch is transactional
+	schemas    schemaValidator
 	body       wire.Body
 	free       func()
 }
@@ -189,6 +186,7 @@ func (h *Data) handleProduce(ctx context.Context, req *wire.Request) wire.Respon
 	}
 	w := walkProduce(req)
 	s.leaderOnly = w.acks == 1
+	s.schemas = schemaValidator{registry: h.Schemas, request: req}
 	for w.nextTopic() {
 		t := w.find(img)
 		s.topics = append(s.topics, producedTopic{w.topic, w.id, w.partitions})
@@ -204,13 +202,14 @@ func (h *Data) handleProduce(ctx context.Context, req *wire.Request) wire.Respon
 				if transactional {
 					check = s.checks[len(s.results)]
 				}
-				s.results = append(s.results, h.produce(ctx, req, &w, t, check))
+				s.results = append(s.results, h.produce(ctx, req, &w, t, check, &s.schemas))
 			}
 			result := &s.results[len(s.results)-1]
 			result.index = w.partition
 			updateRefusals(req.Conn, &w, result)
 		}
 	}
+	s.schemas = schemaValidator{} // s may outlive the request
 	s.throttleMs = h.throttleProduce(req, w.acks)
 	if w.acks == 0 {
 		defer s.free()
@@ -275,7 +274,9 @@ func failed(code int16) produced {
 }
 
 // produce appends the batch of one partition. The order of the checks is Kafka's.
-func (h *Data) produce(ctx context.Context, req *wire.Request, w *produceWalk, t *metadata.Topic, check txnCheck) produced {
+func (h *Data) produce(
+	ctx context.Context, req *wire.Request, w *produceWalk, t *metadata.Topic, check txnCheck, schemas *schemaValidator,
+) produced {
 	if t == nil {
 		if w.version >= produceTopicIDsMin {
 			return failed(codeUnknownTopicID)
@@ -306,49 +307,40 @@ func (h *Data) produce(ctx context.Context, req *wire.Request, w *produceWalk, t
 	if check.notLeader != nil {
 		return appendFailed(p, check.notLeader)
 	}
-	if check.log != nil && check.log != p.Log() { // reopened, without the verification: the client retries
-		return failed(codeNotLeaderOrFollower)
-	}
-	if w.acks == 1 && p.AwaitHandover(ctx, req.Waits) != nil {
-		return failed(codeNotLeaderOrFollower)
-	}
-	if err := p.CheckLeader(-1); err != nil {
-		return appendFailed(p, err)
-	}
-	log := p.Log()
-	if log == nil { // closed since the check
-		return failed(codeNotLeaderOrFollower)
-	}
-	if code := repeatedRefusal(req.Conn, w, batch, log); code != codeNone {
-		guard.RepeatedRefusal.LogSometimes(h.Log, slog.LevelInfo, "refused a batch, because an earlier one of its producer was refused",
-			"partition", p.TopicPartition().String(), "code", code)
-		r := failed(code)
-		r.err = errRepeated
-		return r
-	}
-	_, epoch := p.Leader()
-	cfg := log.Config()
-	a, err := h.appendValidated(ctx, req, w, p, batch, cfg.Subjects, storage.AppendOptions{
-		Origin: storage.FromClient, Verification: check.verification,
+	earlierCode := earlierRefusal(req.Conn, w, batch)
+	a, err := p.Produce(ctx, &replica.Write{
+		Request: req, Batch: batch, Acks: w.acks, Schemas: schemas, Overtakes: earlierCode != codeNone,
+		Verification: check.verification, VerifiedIn: check.log,
 		VerifyUnknownProducer: check.verification != nil && w.version >= produceAddsMin,
 	})
 	if err != nil {
-		if invalid, ok := errors.AsType[*record.InvalidError](err); ok && invalid.ForMemory {
-			guard.MemoryRefusal.WarnSometimes(h.Log, "refused a batch that is too large for the memory limit",
-				"partition", p.TopicPartition().String(), "reason", invalid.Message)
-		}
-		return appendFailed(p, err)
+		return h.produceFailed(p, err, earlierCode)
 	}
 	if !a.Duplicate {
 		h.Observer.Produced(t, int64(len(batch)))
 		req.Client().Appended(t.Name, int64(len(batch)))
-		h.warnOfExpired(t.Name, batch, &cfg, req.Received)
+		h.warnOfExpired(t.Name, batch, a.RetentionMs, req.Received)
 	}
-	r := produced{partition: p, epoch: epoch, base: int64(a.BaseOffset), time: a.LogAppendTime, logStart: int64(a.LogStart)}
-	if mustWait := p.FinishProduce(w.acks, a.LastOffset+1); mustWait {
-		r.await = a.LastOffset + 1
+	return produced{partition: p, ack: a.Ack, base: int64(a.BaseOffset), time: a.LogAppendTime, logStart: int64(a.LogStart)}
+}
+
+// produceFailed returns the result for an error of Produce. earlierCode is that of the batch that this one would overtake.
+func (h *Data) produceFailed(p *replica.Partition, err error, earlierCode int16) produced {
+	switch {
+	case errors.Is(err, replica.ErrInterrupted):
+		return failed(codeNotLeaderOrFollower)
+	case errors.Is(err, replica.ErrOvertakes):
+		guard.RepeatedRefusal.LogSometimes(h.Log, slog.LevelInfo, "refused a batch, because an earlier one of its producer was refused",
+			"partition", p.TopicPartition().String(), "code", earlierCode)
+		r := failed(earlierCode)
+		r.err = err
+		return r
 	}
-	return r
+	if invalid, ok := errors.AsType[*record.InvalidError](err); ok && invalid.ForMemory {
+		guard.MemoryRefusal.WarnSometimes(h.Log, "refused a batch that is too large for the memory limit",
+			"partition", p.TopicPartition().String(), "reason", invalid.Message)
+	}
+	return appendFailed(p, err)
 }
 
 // reserved reports whether only brokers may write to a topic, and the client id is not a broker's. As in Kafka, this only prevents

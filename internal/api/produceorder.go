@@ -8,7 +8,7 @@ import (
 
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/record"
-	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/wire"
 )
 
@@ -35,8 +35,6 @@ type refusedBatch struct {
 // repeatsMax is how many batches an idempotent producer can have in flight behind another. One that sends more has given that one up.
 const repeatsMax = 4
 
-var errRepeated = errors.New("an earlier batch of the producer was refused")
-
 var refusalSeed = maphash.MakeSeed()
 
 // refusalKey identifies the producer, epoch and partition of a batch. It is a hash, because a client chooses the length of a name.
@@ -60,8 +58,8 @@ func refusalsOf(conn *wire.Conn) refusals {
 	return r
 }
 
-// repeatedRefusal returns the error of the refused batch that b would overtake, or codeNone. log may be nil. keeps I6
-func repeatedRefusal(conn *wire.Conn, w *produceWalk, b record.Batch, log *storage.Log) int16 {
+// earlierRefusal returns the error of the refused batch that b would overtake, or codeNone. keeps I6
+func earlierRefusal(conn *wire.Conn, w *produceWalk, b record.Batch) int16 {
 	r := refusalsOf(conn)
 	if len(r) == 0 {
 		return codeNone
@@ -69,11 +67,6 @@ func repeatedRefusal(conn *wire.Conn, w *produceWalk, b record.Batch, log *stora
 	last, found := r[refusalKey(w, b)]
 	if !found || b.BaseSequence() <= last.sequence || last.repeats >= repeatsMax {
 		return codeNone
-	}
-	if log != nil {
-		if _, known := log.Producers().Get(b.ProducerID()); known {
-			return codeNone // the log checks its sequence
-		}
 	}
 	return last.code
 }
@@ -94,7 +87,7 @@ func updateRefusals(conn *wire.Conn, w *produceWalk, result *produced) {
 		if len(r) == 0 { // a map does not shrink
 			resetRefusals(conn)
 		}
-	case errors.Is(result.err, errRepeated):
+	case errors.Is(result.err, replica.ErrOvertakes):
 		r[key] = refusedBatch{sequence: b.BaseSequence(), code: code, repeats: r[key].repeats + 1}
 	case code != codeCorruptMessage && kerr.IsRetriable(kerr.ErrorForCode(code)): // not every client retries the former
 		if r == nil || len(r) >= refusalsMax || !conn.ClaimState(int64(len(r)+1)*refusalBytes) {

@@ -50,33 +50,19 @@ func (s *produceState) settle() bool {
 	done := true
 	for i := range s.results {
 		r := &s.results[i]
-		if r.await == 0 {
+		if !r.ack.Pending() {
 			continue
 		}
-		reached := r.partition.Committed
-		if s.leaderOnly {
-			reached = r.partition.Safe
-		}
-		switch committed, err := reached(r.epoch, r.await); {
-		case committed:
-			r.await = 0
-		case err != nil && syncFailed(r):
-			r.fail(codeKafkaStorageError)
-		case err != nil || r.partition.MayBeReplaced():
-			// The next leader may have the batch. Kafka answers NOT_LEADER_OR_FOLLOWER, which clients take
-			// to mean that nothing was written. This code says that the outcome is unknown.
-			r.fail(codeRequestTimedOut)
+		switch due, err := r.ack.Due(); {
+		case due:
+			r.ack = replica.Ack{}
+		case err != nil:
+			r.fail(ErrorCode(err))
 		default:
 			done = false
 		}
 	}
 	return done
-}
-
-// syncFailed reports whether the log failed before the batch was durable in it. Kafka answers a failed flush as a failed write.
-func syncFailed(r *produced) bool {
-	log := r.partition.Log()
-	return log != nil && log.Err() != nil && log.SafeEnd() < r.await
 }
 
 func (r *produced) fail(code int16) {
@@ -94,10 +80,8 @@ func (s *produceState) await(ctx context.Context, deadline time.Time) error {
 	defer waiter.Stop()
 	defer timer.Stop()
 	for i := range s.results {
-		if r := &s.results[i]; r.await != 0 && s.leaderOnly {
-			r.partition.WatchSafe(waiter)
-		} else if r.await != 0 {
-			r.partition.Watch(waiter)
+		if r := &s.results[i]; r.ack.Pending() {
+			r.ack.Watch(waiter)
 		}
 	}
 	for !s.settle() {
@@ -107,7 +91,7 @@ func (s *produceState) await(ctx context.Context, deadline time.Time) error {
 			return ctx.Err()
 		case <-timer.C:
 			for i := range s.results {
-				if r := &s.results[i]; r.await != 0 {
+				if r := &s.results[i]; r.ack.Pending() {
 					r.fail(codeRequestTimedOut)
 				}
 			}
@@ -151,7 +135,7 @@ func (s *produceState) respond(n *Node, conn *wire.Conn) wire.Response {
 			case s.version < produceLeadersMin || r.code != codeNotLeaderOrFollower:
 				b = append(b, 0)
 			case r.partition != nil && !r.partition.Gone(): // a replica learns of a new leader before the image is published
-				b = leaders.appendLeader(b, 0, knownLeader(r.partition))
+				b = leaders.appendLeader(b, 0, r.partition.KnownLeader())
 			default:
 				b = leaders.append(b, 0, img, cmp.Or(img.TopicByID(t.id), img.Topic(t.name)), r.index)
 			}

@@ -5,39 +5,40 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/record"
-	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/schemaregistry"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/wire"
 )
 
-// appendValidated appends a batch, and checks it against its schemas if its topic demands that.
-func (h *Data) appendValidated(
-	ctx context.Context, req *wire.Request, w *produceWalk, p *replica.Partition, batch record.Batch,
-	subjects storage.SubjectStrategies, o storage.AppendOptions,
-) (storage.AppendInfo, error) {
-	if subjects == (storage.SubjectStrategies{}) {
-		o.NeedsNoSchemas = true
-		return p.Append(batch, w.acks, o)
-	}
-	validation := h.Schemas.Validation(p.TopicPartition().Topic, subjects.Key, subjects.Value)
-	defer validation.Release()
-	o.Schemas = validation
-	a, err := p.Append(batch, w.acks, o)
-	for validation.NeedsLookup() {
-		if w.registryDeadline.IsZero() {
-			w.registryDeadline = time.Now().Add(schemaregistry.ValidationPatience)
-		}
-		ctx, cancel := context.WithDeadline(ctx, w.registryDeadline)
-		validation.Release()
-		req.Waits()
-		if validation.Learn(ctx) {
-			a, err = p.Append(batch, w.acks, o)
-		}
-		cancel()
-	}
-	if unavailable := validation.Finish(req.Session(), err == nil); unavailable != nil && err != nil {
-		return a, unavailable
-	}
-	return a, err
+// A schemaValidator is the replica.SchemaValidator of one produce request.
+type schemaValidator struct {
+	registry   *schemaregistry.Registry
+	request    *wire.Request
+	deadline   time.Time                  // of all waits for the registry; zero before the first
+	validation *schemaregistry.Validation // of the current batch
 }
+
+func (v *schemaValidator) Begin(topic string, subjects storage.SubjectStrategies) record.SchemaCheck {
+	v.validation = v.registry.Validation(topic, subjects.Key, subjects.Value)
+	return v.validation
+}
+
+func (v *schemaValidator) LookUp(ctx context.Context) (again bool) {
+	if !v.validation.NeedsLookup() {
+		return false
+	}
+	if v.deadline.IsZero() {
+		v.deadline = time.Now().Add(schemaregistry.ValidationPatience)
+	}
+	ctx, cancel := context.WithDeadline(ctx, v.deadline)
+	defer cancel()
+	v.validation.Release()
+	v.request.Waits()
+	return v.validation.Learn(ctx)
+}
+
+func (v *schemaValidator) Finish(appended bool) error {
+	return v.validation.Finish(v.request.Session(), appended)
+}
+
+func (v *schemaValidator) Release() { v.validation.Release() }

@@ -87,7 +87,7 @@ func TestUnverifiedBatchIsNotAppended(t *testing.T) {
 	w.nextTopic()
 	for i, want := range []int16{codeNone, codeNotLeaderOrFollower, codeNotLeaderOrFollower} {
 		w.nextPartition()
-		if got := h.produce(t.Context(), req, &w, w.find(img), checks[i]); got.code != want {
+		if got := h.produce(t.Context(), req, &w, w.find(img), checks[i], nil); got.code != want {
 			t.Errorf("partition %d: code %d, want %d", i, got.code, want)
 		}
 	}

@@ -1,6 +1,9 @@
 // Package replica holds this broker's replicas. A leader tracks its followers, proposes ISR changes and
 // moves the high watermark. A follower fetches from its leader and truncates by leader epoch.
 //
+// A client's batch goes through Partition.Produce, which returns the Ack to wait for, and a fetch goes through Partition.Read.
+// Both make all of a replica's checks themselves. A refusal that has no more to say than Kafka's code for it is a *kerr.Error.
+//
 //	I1  only the leader of the current epoch appends for clients; the epoch is in the log's cache before its first batch
 //	I2  high watermark <= log end offset, and it never falls while this broker leads
 //	I3  a waiter is woken when an offset that it waits for is reached, leadership moves, or the partition goes
@@ -35,6 +38,9 @@
 //	I25 a follower whose log ends below PurgedTo appends to it only in the leader epoch in which it was empty
 //	I26 a replica that is behind, and that its leader can neither have in the ISR nor be adding to it, shares no fetcher with one that
 //	    clients wait for, but for a first small read
+//	I27 Produce returns a pending Ack for acks=all and for a durable log, also if the batch is a duplicate
+//	I28 Read gives a consumer no batch from the high watermark on, nor with read_committed from the last stable offset on,
+//	    whether the replica leads or follows
 //
 // # Limits
 //

@@ -25,11 +25,11 @@ func (p *Partition) BeginHandover() Offset {
 
 // acknowledgesAlone reports whether the leader may acknowledge the records below end before the ISR has them.
 func (p *Partition) acknowledgesAlone(s *state, end Offset) bool {
-	if !s.leading || p.HandingOver() {
+	if !s.leading || p.handingOver() {
 		return false
 	}
 	s.noteAcksOne(end)
-	return !p.HandingOver() // a handover that has begun meanwhile may have missed these records
+	return !p.handingOver() // a handover that has begun meanwhile may have missed these records
 }
 
 // HasUncommittedAcks reports whether the broker has acknowledged records with acks=1 that an ISR has yet to commit.
@@ -52,15 +52,15 @@ func (s *state) commitsWithFollowers() bool {
 	return s.isr != nil && int(s.isr.size.Load()) >= max(2, s.requiredISR())
 }
 
-// AwaitHandover holds a write with acks=1 back until the last BeginHandover has ended. If the write were appended, its outcome would be
-// unknown, and the retry could store it twice. waits is called before a wait. It fails if ctx ends, or if the controller keeps
-// renewing the handover for longer than a follower may lag.
-func (p *Partition) AwaitHandover(ctx context.Context, waits func()) error {
+// awaitHandover holds a write with acks=1 back until the last BeginHandover has ended. If the write were appended, its outcome would be
+// unknown, and the retry could store it twice. It fails if ctx ends, or if the controller keeps renewing the handover
+// for longer than a follower may lag.
+func (p *Partition) awaitHandover(ctx context.Context, req Request) error {
 	ended := func() (bool, error) { return p.state.Load().handoverLeft() <= 0 || p.MayBeReplaced(), nil }
 	if p.state.Load().handoverLeft() <= 0 {
 		return nil
 	}
-	waits()
+	req.Waits()
 	ctx, cancel := context.WithTimeout(ctx, handoverMax+p.m.o.LagMax)
 	defer cancel()
 	for {
@@ -73,9 +73,9 @@ func (p *Partition) AwaitHandover(ctx context.Context, waits func()) error {
 	}
 }
 
-// HandingOver reports whether a follower may be about to take over. Meanwhile an appended write with acks=1 waits for the ISR too,
+// handingOver reports whether a follower may be about to take over. Meanwhile an appended write with acks=1 waits for the ISR too,
 // because the next leader could lack it. It does not if the ISR is too small to commit it.
-func (p *Partition) HandingOver() bool {
+func (p *Partition) handingOver() bool {
 	s := p.state.Load()
 	return s.handoverLeft() > 0 || (s.commitsWithFollowers() && p.m.o.HandingOver())
 }

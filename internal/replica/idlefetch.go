@@ -50,10 +50,10 @@ func (s *IdleSet) Ended() []*Idle {
 	return ended
 }
 
-// Changes counts the changes of a partition that wake a waiter.
-func (p *Partition) Changes() uint32 { return p.waiters.wakes.Load() + p.followers.wakes.Load() }
+// changes counts the changes of a partition that wake a waiter.
+func (p *Partition) changes() uint32 { return p.waiters.wakes.Load() + p.followers.wakes.Load() }
 
-// Add makes a partition idle. seen is its Changes from before the session read it, and follower is -1 for a consumer.
+// Add makes a partition idle. seen is the Fetched.Changes of the session's last read, and follower is -1 for a consumer.
 // It returns nil if the partition has changed since, or if the follower is not in the ISR and at the log end offset.
 func (s *IdleSet) Add(p *Partition, seen uint32, follower int32, owner any) *Idle {
 	i := &Idle{Owner: owner, set: s}
@@ -62,7 +62,7 @@ func (s *IdleSet) Add(p *Partition, seen uint32, follower int32, owner any) *Idl
 	if follower >= 0 {
 		p.followers.add(&i.watches[1])
 	}
-	if p.Changes() != seen || (follower >= 0 && !p.markFollowerIdle(i, follower)) {
+	if p.changes() != seen || (follower >= 0 && !p.markFollowerIdle(i, follower)) {
 		i.Stop()
 		return nil
 	}

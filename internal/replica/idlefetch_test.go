@@ -28,10 +28,10 @@ func TestRequestsCountForAnIdleFollowerOnlyUntilItsEnd(t *testing.T) {
 	for name, end := range map[string]func(*Idle){"an append": func(*Idle) { put() }, "the session forgets it": (*Idle).Stop} {
 		now = now.Add(time.Hour)
 		must.Succeed(t, p.RecordFetch(FollowerFetch{BrokerID: 2, BrokerEpoch: -1, Offset: p.Log().EndOffset(), Time: now}))
-		if set.Add(p, p.Changes()-1, 2, nil) != nil {
+		if set.Add(p, p.changes()-1, 2, nil) != nil {
 			t.Fatal("a partition that changed after the read is idle")
 		}
-		idle := set.Add(p, p.Changes(), 2, nil)
+		idle := set.Add(p, p.changes(), 2, nil)
 		set.Heard(now.Add(time.Minute))
 		end(idle)
 		set.Heard(now.Add(2 * time.Minute))
@@ -44,11 +44,11 @@ func TestRequestsCountForAnIdleFollowerOnlyUntilItsEnd(t *testing.T) {
 	}
 	fetch := FollowerFetch{BrokerID: 2, BrokerEpoch: -1, Offset: p.Log().EndOffset(), Time: now}
 	must.Succeed(t, p.RecordFetch(fetch))
-	set.Add(p, p.Changes(), 2, nil)
+	set.Add(p, p.changes(), 2, nil)
 	if must.Succeed(t, p.RecordFetch(fetch)); len(set.Ended()) != 1 {
 		t.Error("after a fetch of another session, the partition is still idle, but its requests do not count")
 	}
-	if put(); set.Add(p, p.Changes(), 2, nil) != nil {
+	if put(); set.Add(p, p.changes(), 2, nil) != nil {
 		t.Error("a follower that lacks records is idle")
 	}
 }
@@ -71,7 +71,7 @@ func TestCuttingAFollowersLogEndsAnIdle(t *testing.T) {
 		{"a truncation", func(at position) error { return p.moveIntoRange(at, 0, 0) }},
 		{"a new start", func(at position) error { return p.moveIntoRange(at, 9, 9) }},
 	} {
-		idle := set.Add(p, p.Changes(), -1, nil)
+		idle := set.Add(p, p.changes(), -1, nil)
 		at, _ := p.position(leader)
 		if must.Succeed(t, step.do(at)); len(set.Ended()) != 1 {
 			t.Errorf("%s wakes no consumer", step.name)
@@ -85,7 +85,7 @@ func TestAFailedLogEndsAnIdle(t *testing.T) {
 	c, set := newCluster(t), NewIdleSet()
 	c.create("t", 1)
 	p := c.m.Partition("t", 0)
-	set.Add(p, p.Changes(), -1, nil)
+	set.Add(p, p.changes(), -1, nil)
 	if p.Log().Fail(io.ErrShortWrite); len(set.Ended()) != 1 {
 		t.Error("the failure wakes no consumer")
 	}
@@ -114,7 +114,7 @@ func TestASettledPartitionIsCheckedAgainAfterAChange(t *testing.T) {
 		must.Succeed(t, err)
 		now := time.Now()
 		must.Succeed(t, p.RecordFetch(FollowerFetch{BrokerID: 2, BrokerEpoch: -1, Offset: 1, Time: now}))
-		if c.m.checkPartitions(now); p.settled != p.Changes() {
+		if c.m.checkPartitions(now); p.settled != p.changes() {
 			t.Fatal("a partition whose follower has all records is not settled")
 		}
 		must.Succeed(t, change(p))

@@ -132,7 +132,7 @@ func (p *Partition) advanceLocked(s *state) {
 	}
 	if p.raiseHighWatermark(hw) {
 		p.waiters.wake()
-		p.writers.wake() // see HandingOver
+		p.writers.wake() // see handingOver
 	}
 }
 
@@ -311,7 +311,7 @@ func (m *Manager) checkPartitions(now time.Time) {
 	found := &progress{stalls: map[*Partition]Stall{}, appends: map[*Partition]blockedAppend{}}
 	found.paces.fetches = map[int32]time.Duration{}
 	for _, p := range m.known() {
-		changes := p.Changes()
+		changes := p.changes()
 		if changes == p.settled && !all && p.appending.Load() == 0 {
 			continue
 		}

@@ -42,9 +42,6 @@ func (p *Partition) Watch(w *Waiter) { w.watch(&p.waiters) }
 // WatchAppends is Watch for a follower's fetch: it wakes at the log end offset instead of the high watermark.
 func (p *Partition) WatchAppends(w *Waiter) { w.watch(&p.followers) }
 
-// WatchSafe is Watch for a produce that waits for Safe.
-func (p *Partition) WatchSafe(w *Waiter) { w.watch(&p.writers) }
-
 func (w *Waiter) watch(list *waiterList) {
 	n := &watch{waiter: w, list: list}
 	w.watches = append(w.watches, n)

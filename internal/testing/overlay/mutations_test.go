@@ -22,7 +22,7 @@ var historyMutations = []mutation{
 	{"a fetch from before a loss joins no ISR", "replica/review.go", "[]event{foundLossInUse}", "[]event{foundLoss}"},
 	{"a low high watermark hides no missed tombstone", "replica/removallimits.go", "(gotBatches && !complete)", "false"},
 	{"a deposed leader acknowledges nothing more", "replica/leader.go", "hw = s.committed", ""},
-	{"a leader notices an epoch that it lacks", "api/fetchpartition.go", "int32(epoch) < ask.lastEpoch ||", ""},
+	{"a leader notices an epoch that it lacks", "replica/read.go", "epoch < read.LastEpoch ||", ""},
 	{"a truncation rewinds the producer state", "storage/truncate.go", "ps.LoadSnapshot(l.StartOffset(), end, l.expiryCutoff())", "0, error(nil)"},
 	{"only a complete replica is elected", "cluster/controller/partitionchange.go", "i < 0 || ch.policy == logelection.Careful", "i < 0"},
 	{"an answer holds in its leader epoch", "cluster/controller/comparison.go", "p.Leader < 0 && b.leaderEpoch == p.LeaderEpoch", "p.Leader < 0"},
@@ -115,9 +115,9 @@ var simulationMutations = []mutation{
 	{"a new leader keeps the dead letters that are due", "share/sharepartition/partition.go", "r.rejected = r.DeliveryCount < c.DeliveryLimit", "r.state = share.Archived"},
 	{"an append ends a partition's idle time", "replica/waiter.go", "n.idle.end(true)", ""},
 	{"a follower's high watermark ends a consumer's idle time", "replica/follower.go", "if p.HighWatermark() != hw ||", "if p.HighWatermark() < hw ||"},
-	{"a retried batch waits for the ISR too", "api/produce.go", "; mustWait {", "; mustWait && !a.Duplicate {"},
-	{"a follower hides open transactions", "api/fetchconsumer.go",
-		"r = h.readBatches(", "if !leads {\nread.options.Limit = p.HighWatermark()\n}\nr = h.readBatches("},
+	{"a retried batch waits for the ISR too", "replica/produce.go", "; mustWait {", "; mustWait && !a.Duplicate {"},
+	{"a follower hides open transactions", "replica/readconsumer.go",
+		"r, err = read.addBatches(", "if !leads {\nread.options.Limit = p.HighWatermark()\n}\nr, err = read.addBatches("},
 	{"a late EndTxn does not end the next transaction", "coordinator/txn/end.go", "(t.state == Ongoing || t.state == Empty) && !current", "t.state == Empty && !current"},
 	{"a remote segment lists aborts that end after it", "tiered/remotelog/upload.go", "u.Index.Aborted = append(", "if t.LastOffset >= u.End {\ncontinue\n}\nu.Index.Aborted = append("},
 	{"a marker is on the ISR before its transaction completes", "coordinator/markers.go", "errs[i] = end.await(ctx)", "_ = end"},
@@ -135,7 +135,7 @@ var simulationMutations = []mutation{
 	{"a transaction's offsets are checked against the group", "coordinator/group/offsets.go", "by.Epoch == -1 && anonymous &&", "(anonymous || true) &&"},
 	{"a heartbeat without tasks revokes none", "coordinator/group/streams/draft.go", "(d.owned == nil || d.owned.", "(d.owned."},
 	{"coordinator topics follow a durable topic", "node/logconfig.go", "&& anyDurableTopic(img)", "&& false"},
-	{"a durable write with acks=1 waits for the journal", "replica/leader.go", "acks == -1 || durable", "acks == -1"},
+	{"a durable write with acks=1 waits for the journal", "replica/produce.go", "acks == -1 || durable", "acks == -1"},
 }
 
 // damageMutations must be noticed by the damage histories of the cluster simulation.
