@@ -18,18 +18,19 @@ jobs:
       fail-fast: false
       matrix:
         targets:
-          - test test-seeds-all RAPID_SEED=0 FIRST=${{ github.run_number }}00000
-          - test-clocks SEEDS=200 FIRST=${{ github.run_number }}000
-          - test-oracle SEQUENCES=5000 SEEDS=50 FIRST=${{ github.run_number }}0000
-          - test-race-all cross-build
-          - test-uneven FIRST=${{ github.run_number }}00
-          - test-kafka-all JOBS=6
-          - test-mutations
-          - test-migration compare-kafka
-          - test-packaging QUIRE_TEST_LONG=1
-          - test-windows test-arm64 test-dist
-          - test-ordinary-all SKIPS=memory-cgroups,cpu-cgroups FIRST=${{ github.run_number }}000
-          - fuzz
+          - test RAPID_SEED=0
+          - test SUITE=seeds-all RAPID_SEED=0 FIRST=${{ github.run_number }}00000
+          - test SUITE=clocks SEEDS=200 FIRST=${{ github.run_number }}000
+          - test SUITE=oracle SEQUENCES=5000 SEEDS=50 FIRST=${{ github.run_number }}0000
+          - test SUITE='race-all cross-build'
+          - test SUITE=uneven FIRST=${{ github.run_number }}00
+          - test SUITE=kafka-all JOBS=6
+          - test SUITE=mutations
+          - test SUITE='migration definitions'
+          - test SUITE=packaging QUIRE_TEST_LONG=1
+          - test SUITE='windows arm64 dist'
+          - test SUITE=ordinary-all SKIPS=memory-cgroups,cpu-cgroups FIRST=${{ github.run_number }}000
+          - test SUITE=fuzz
           - vulncheck
     steps:
       - uses: actions/checkout@v7
@@ -37,7 +38,7 @@ jobs:
           persist-credentials: false
           fetch-depth: 0 # the ordinary suite builds the last release
       - name: Install the emulators
-        if: contains(matrix.targets, 'test-windows')
+        if: contains(matrix.targets, 'windows')
         run: |
           apt-get update -qq
           apt-get install -y -qq --no-install-recommends binutils-mingw-w64-x86-64 libarchive-tools qemu-user-static wine wine64
@@ -60,7 +61,7 @@ jobs:
           docker build -t quire:local .
           git archive d1e0dae3 | docker build -t quire:0.8.0 -
           kind load docker-image quire:local quire:0.8.0
-          make test-chart
+          make test SUITE=kubernetes
   dist:
     runs-on: ubuntu-24.04
     timeout-minutes: 60

@@ -10,7 +10,7 @@ defaults:
 jobs:
   build:
     runs-on: ubuntu-24.04
-    timeout-minutes: 240
+    timeout-minutes: 360
     permissions:
       actions: read
       contents: read
@@ -47,7 +47,7 @@ jobs:
         with:
           init-shell: none
       - name: Run the long tests
-        run: make test-long check-chart SKIPS=sandboxes # this job has no root; the nightly workflow runs the ordinary suite and Kafka's tests
+        run: make test-long test SUITE=chart SKIPS=sandboxes # this job has no root; the nightly workflow runs the ordinary suite and Kafka's tests
       - name: Build the archives and the packages
         run: make dist
       - uses: actions/upload-artifact@v6

@@ -22,14 +22,14 @@ jobs:
       matrix:
         targets:
           - test check QUIRE_TEST_LONG=ci
-          - test-race
-          - test-clients test-oracle test-json-schema
-          - test-kafka
-          - test-clocks
-          - test-console test-alerts lint check-chart
-          - test-testkits
-          - test-packaging
-          - test-ordinary SKIPS=memory-cgroups,cpu-cgroups # a container's own cgroup passes no controllers on
+          - test SUITE=race
+          - test SUITE='clients oracle json-schema'
+          - test SUITE=kafka
+          - test SUITE=clocks
+          - lint test SUITE='console alerts chart'
+          - test SUITE=testkits
+          - test SUITE=packaging
+          - test SUITE=ordinary SKIPS=memory-cgroups,cpu-cgroups # a container's own cgroup passes no controllers on
           - vulncheck
     steps:
       - uses: actions/checkout@v7

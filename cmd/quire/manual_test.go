@@ -40,7 +40,7 @@ func TestManual(t *testing.T) {
 	pages := sourceFiles(t, ".md")
 	for name, page := range pages {
 		isGuide := slices.Contains([]string{"docs/tutorials", "docs/how-to"}, path.Dir(name)) || name == "README.md"
-		if !isGuide || strings.Contains(page, "<!-- run by make test-packaging -->") {
+		if !isGuide || strings.Contains(page, "<!-- run by make test SUITE=packaging -->") {
 			continue
 		}
 		t.Run(path.Base(name), func(t *testing.T) {

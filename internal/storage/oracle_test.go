@@ -73,7 +73,7 @@ type kafkaLog struct {
 func startKafkaLog(t *testing.T) kafkaLog {
 	libs := os.Getenv("QUIRE_KAFKA_LIBS")
 	if libs == "" {
-		t.Skip("needs a JDK and Kafka's jars: run make test-oracle")
+		t.Skip("needs a JDK and Kafka's jars: run make test SUITE=oracle")
 	}
 	dir, err := os.MkdirTemp("/dev/shm", "quire-oracle") // Kafka fsyncs a lot
 	if err != nil {

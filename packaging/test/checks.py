@@ -29,7 +29,7 @@ def archive():
 
 
 def macos_archive():
-    """This system's binary stands in for the one that make cross-build compiles."""
+    """This system's binary stands in for the one that make test SUITE=cross-build compiles."""
     home = directory()
     go = home / "native-go"
     go.write_text('#!/bin/sh\nunset GOOS GOARCH\nexec go "$@"\n')

@@ -158,7 +158,7 @@ def shared_network():
 
 
 def testcontainers():
-    """Takes the steps of the Kafka modules, which `make test-testcontainers` runs themselves. Their script arrives after the start."""
+    """Takes the steps of the Kafka modules, which `make test SUITE=testcontainers` runs themselves. Their script arrives after the start."""
     confluent = """. /etc/confluent/docker/bash-config
         echo 'kafka-storage format -t "$(kafka-storage random-uuid)" -c /etc/kafka/kafka.properties' >>/etc/confluent/docker/configure
         sed -i /ZOOKEEPER/d /etc/confluent/docker/configure

@@ -67,7 +67,7 @@ type kafkaShard struct {
 func startKafkaShard(t *testing.T) kafkaShard {
 	libs := os.Getenv("QUIRE_KAFKA_BROKER_LIBS")
 	if libs == "" {
-		t.Skip("needs a JDK and Kafka's jars: run make test-oracle")
+		t.Skip("needs a JDK and Kafka's jars: run make test SUITE=oracle")
 	}
 	java := exec.CommandContext(t.Context(), "java", "-Xmx256M", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1",
 		"-Dorg.slf4j.simpleLogger.defaultLogLevel=off", "-cp", libs+"/*", "testdata/GroupOracle.java")

@@ -35,7 +35,7 @@ type suiteGroup struct {
 
 func TestCheckAgreesWithTheOfficialSuite(t *testing.T) {
 	if *suite == "" {
-		t.Skip("needs the suite: run make test-json-schema")
+		t.Skip("needs the suite: run make test SUITE=json-schema")
 	}
 	for _, d := range []struct {
 		name, metaSchema string

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// Scale returns the size of a test: long under make test-long and make test-seeds, which set QUIRE_TEST_LONG, and quick otherwise.
+// Scale returns the size of a test: long if QUIRE_TEST_LONG is set, as in CI and under make test-long, and quick otherwise.
 // A test with many seeds uses package seeds instead.
 func Scale[T any](quick, long T) T {
 	if size := os.Getenv("QUIRE_TEST_LONG"); size == "1" || size == "ci" {
@@ -14,7 +14,7 @@ func Scale[T any](quick, long T) T {
 	return quick
 }
 
-// SkipIfShort leaves a test out of make quick and make test-race.
+// SkipIfShort leaves a test out of make quick and make test SUITE=race.
 // It is for tests that run the built program, or take more than a few seconds.
 func SkipIfShort(t testing.TB) {
 	t.Helper()
@@ -23,7 +23,7 @@ func SkipIfShort(t testing.TB) {
 	}
 }
 
-// Brief reports whether this is a plain make test, which saves time. CI, make test-package and go test are never brief.
+// Brief reports whether this is a plain make test, which saves time. With PACKAGES, in CI and under go test, it is not.
 func Brief() bool { return os.Getenv("QUIRE_TEST_BRIEF") != "" }
 
 // LeaveToCI leaves a test out of a plain make test. It is for costly tests that Scale cannot make smaller.

@@ -19,7 +19,7 @@ import (
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
-// A compilation for another system takes minutes, and is left to make cross-build. For macOS, this also checks the tests.
+// A compilation for another system takes minutes, and is left to make test SUITE=cross-build. For macOS, this also checks the tests.
 func TestOtherSystemsTypeCheck(t *testing.T) {
 	golden.SkipIfShort(t)
 	golden.LeaveToCI(t)

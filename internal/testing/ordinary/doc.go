@@ -1,5 +1,5 @@
 // Package ordinary tests that ordinary life trips no guard, and is no worse for clients than on the previous release.
-// make test-ordinary runs it, and README.md describes it.
+// make test SUITE=ordinary runs it, and README.md describes it.
 //
 // A seed draws a situation: the shape of a cluster, and a few parts, which are conditions, operations and clients.
 // A run plays a situation with one binary, on real processes in a sandbox of package rig, and ends with a list of findings.

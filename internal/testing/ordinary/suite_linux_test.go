@@ -56,7 +56,7 @@ func TestSituations(t *testing.T) {
 		play(t)
 		return
 	case *testedFlag == "":
-		t.Skip("make test-ordinary runs the situations")
+		t.Skip("make test SUITE=ordinary runs the situations")
 	}
 	for name := range strings.SplitSeq(*skipsFlag, ",") {
 		if name != "" && probes[feature(name)] == nil {
@@ -154,7 +154,7 @@ func (s *suite) test(t *testing.T, index int, situation situation) {
 		t.Error(f)
 	}
 	if t.Failed() {
-		t.Logf("to repeat it: make test-ordinary SITUATION='%s'", situation)
+		t.Logf("to repeat it: make test SUITE=ordinary SITUATION='%s'", situation)
 	}
 }
 

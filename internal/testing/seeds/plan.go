@@ -15,7 +15,7 @@ var (
 // A Plan says how many seeds a test runs. With -short it runs one.
 type Plan struct {
 	Default uint64 // make test
-	CI      uint64 // make test-seeds, which sets QUIRE_TEST_LONG=ci
+	CI      uint64 // make test SUITE=seeds, which sets QUIRE_TEST_LONG=ci
 	Long    uint64 // make test-long, which sets QUIRE_TEST_LONG=1
 	// Failed are the seeds that have ever failed. They run in addition to those of CI and Long.
 	Failed []uint64

@@ -69,7 +69,7 @@ func (s *schedule) stepClock(id int32) {
 // quietClockSteps checks that steps alone elect nobody, fence nobody and shrink no ISR.
 func (s *schedule) quietClockSteps() {
 	if now := time.Now(); now == now.Round(0) {
-		s.t.Fatal("the simulated clock has no monotonic reading: run make test-clocks")
+		s.t.Fatal("the simulated clock has no monotonic reading: run make test SUITE=clocks")
 	}
 	s.heal()
 	time.Sleep(6 * time.Second) // preferred leaders are back

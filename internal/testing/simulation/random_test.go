@@ -11,7 +11,7 @@ import (
 	"github.com/quire-log/quire/internal/testing/seeds"
 )
 
-var clockSteps = flag.Bool("clock-steps", false, "also step wall clocks; needs the build of make test-clocks")
+var clockSteps = flag.Bool("clock-steps", false, "also step wall clocks; needs the build of make test SUITE=clocks")
 
 // failedWithClockSteps replaces the failed seeds of a plan under -clock-steps, where a seed draws another history.
 var failedWithClockSteps = []uint64{19}

@@ -129,7 +129,7 @@ func TestABrokerThatRelapsesStaysOutForLonger(t *testing.T) {
 
 func TestALeaderWhoseClockRefusesWritesHandsOver(t *testing.T) {
 	if !*clockSteps {
-		t.Skip("needs the build of make test-clocks")
+		t.Skip("needs the build of make test SUITE=clocks")
 	}
 	simulate(t, 1, func(c *cluster) {
 		c.launchForStalls()

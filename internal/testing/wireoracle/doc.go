@@ -1,5 +1,5 @@
 // Package wireoracle sends the same seeded requests to a cluster of Apache Kafka and to one of Quire, and compares the responses.
-// It has only tests, which `make test-oracle` runs. They start the binary that -tested names, and use none of its protocol code.
+// It has only tests, which `make test SUITE=oracle` runs. They start the binary that -tested names, and use none of its protocol code.
 //
 // Invariants:
 //

@@ -64,7 +64,7 @@ func (c *counts) add(other counts) {
 func TestKafkaOracle(t *testing.T) {
 	libs := os.Getenv("QUIRE_KAFKA_BROKER_LIBS")
 	if libs == "" || *tested == "" {
-		t.Skip("needs a JDK, Kafka's jars and -tested: run make test-oracle")
+		t.Skip("needs a JDK, Kafka's jars and -tested: run make test SUITE=oracle")
 	}
 	r := &run{kafka: startKafka(t, libs), quire: startQuire(t, *tested), counts: newCounts()}
 	r.quire.awaitListeners()
