@@ -190,7 +190,8 @@ func (o *oracleRun) apply(kind string) (command, result string, err error) {
 		o.committed = max(o.committed, o.boundary(min(o.between(o.committed, end+3), end)))
 	case "truncate":
 		to := o.between(max(start-2, end-12, 0), end+1)
-		if o.retriable = nil; o.boundary(to) < start { // a known difference: Quire deletes the whole log, and Kafka may keep a segment
+		o.retriable = nil
+		if o.boundary(to) < start { // a known difference: Quire deletes the whole log, and Kafka may keep a segment
 			o.note(exceptTruncatedBelowStart, true)
 			return fmt.Sprint("restart-at ", min(to, start)), "", o.log.Truncate(to)
 		}

@@ -1,7 +1,6 @@
 package mirror
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -67,8 +66,13 @@ func Run(env command.Env) *cobra.Command {
 	metrics := scrape.Define(c.Flags(), "target")
 	throttle := c.throttleFlag()
 	c.RunE = func(*cobra.Command, []string) (err error) {
-		o.BytesPerSecond, err = throttle()
-		if err := cmp.Or(c.needSource(), err, command.SplitPatterns(patterns)); err != nil {
+		if err := c.needSource(); err != nil {
+			return err
+		}
+		if o.BytesPerSecond, err = throttle(); err != nil {
+			return err
+		}
+		if err := command.SplitPatterns(patterns); err != nil {
 			return err
 		}
 		if err := o.Check(); err != nil {
