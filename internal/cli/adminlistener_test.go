@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quire-log/quire"
 	"github.com/quire-log/quire/internal/cli"
 	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/node"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/security/routeacl"
 	"github.com/quire-log/quire/internal/testing/clitest"
@@ -39,7 +39,7 @@ const rootClient = "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n" +
 	"sasl.jaas.config=" + plainModule + ` username=root password="root-secret";` + "\n"
 
 // answers checks the status of each URL, in which %s stands for the node's admin listener.
-func (s *secured) answers(n *quire.Node, cases map[string]int) {
+func (s *secured) answers(n *node.Node, cases map[string]int) {
 	s.Helper()
 	_, port, err := net.SplitHostPort(n.AdminAddr())
 	must.Succeed(s, err)

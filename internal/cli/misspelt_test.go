@@ -1,23 +1,21 @@
 package cli_test
 
 import (
-	"log/slog"
+	"io"
 	"strings"
 	"testing"
 
-	"github.com/quire-log/quire"
+	"github.com/quire-log/quire/internal/node"
 	"github.com/quire-log/quire/internal/testing/clitest"
-	"github.com/quire-log/quire/internal/testing/guardtest"
+	"github.com/quire-log/quire/internal/testing/inprocess"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
 func TestMisspeltDurabilityStopsOnlyANewNode(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	start := func(key string) (*quire.Node, error) {
-		return quire.Start(guardtest.Context(t), quire.Options{Log: slog.New(slog.DiscardHandler), Properties: map[string]string{
-			"log.dirs": dir, "listeners": "PLAINTEXT://127.0.0.1:0", "admin.listener": "", key: "1",
-		}})
+	start := func(key string) (*node.Node, error) {
+		return inprocess.Node(t, io.Discard, map[string]string{"log.dirs": dir, key: "1"})
 	}
 	for range 2 { // a refused start leaves the node new
 		if _, err := start("min.insync.replica"); err == nil || !strings.Contains(err.Error(), "write it as min.insync.replicas") {

@@ -21,6 +21,7 @@ import (
 	"github.com/quire-log/quire/internal/testing/clitest"
 	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
+	"github.com/quire-log/quire/quiretest"
 )
 
 // mark stands for personal data. It is a JSON number, and as long as a schema's GUID. markNumber stands for it in binary formats.
@@ -68,14 +69,9 @@ func TestOnlyItsProducerIsToldTheContentOfARecord(t *testing.T) {
 	t.Parallel()
 	var log clitest.LockedBuffer
 	guardtest.Expect(t, guard.SkipRecord)
-	n := must.Get(quire.Start(guardtest.Context(t), quire.Options{
-		Log: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug})),
-		Properties: map[string]string{
-			"log.dirs": t.TempDir(), "listeners": "PLAINTEXT://127.0.0.1:0", "admin.listener": "127.0.0.1:0",
-			"schema.registry.listener": "127.0.0.1:0", "disk.reserve.bytes": "0",
-		},
-	}))
-	defer func() { must.Succeed(t, n.Close(t.Context())) }()
+	debugLog := slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))
+	n := quiretest.Start(t, quiretest.OnDisk(t.TempDir()), quiretest.With("admin.listener", "127.0.0.1:0"),
+		quiretest.With("disk.reserve.bytes", "0"), func(o *quire.Options) { o.Log = debugLog })
 	u := user{t, "--bootstrap-server " + n.Addr()}
 	check := func(output, text string) {
 		t.Helper()

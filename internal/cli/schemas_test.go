@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"io"
-	"log/slog"
 	"net"
 	"strings"
 	"sync/atomic"
@@ -16,10 +15,10 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/quire-log/quire/internal/guard"
-	"github.com/quire-log/quire/internal/node/localcluster"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/testing/clitest"
 	"github.com/quire-log/quire/internal/testing/guardtest"
+	"github.com/quire-log/quire/internal/testing/inprocess"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/quiretest"
 )
@@ -224,14 +223,9 @@ func TestRecordsOfAClusterWithoutARegistry(t *testing.T) {
 
 func TestSchemaCommandsFindABrokerWithTheRegistry(t *testing.T) {
 	t.Parallel()
-	c, err := localcluster.Start(guardtest.Context(t), localcluster.Options{
-		Nodes: 3, Log: slog.New(slog.DiscardHandler),
-		Properties: func(id int) map[string]string {
-			return map[string]string{"schema.registry.listener": map[int]string{3: "127.0.0.1:0"}[id]}
-		},
+	c := inprocess.Cluster(t, 3, io.Discard, func(id int) map[string]string {
+		return map[string]string{"schema.registry.listener": map[int]string{3: "127.0.0.1:0"}[id]}
 	})
-	must.Succeed(t, err)
-	defer func() { must.Succeed(t, c.Close()) }()
 	u := user{t, "--bootstrap-server " + hang(t, "127.0.0.1:0") + "," + c.Addr(1)}
 	u.pipe(orderV1, "schema register orders-value -", 0, "Registered version 1")
 	u.prints("schema list --names", "orders-value\n")

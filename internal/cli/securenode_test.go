@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -19,14 +18,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quire-log/quire"
 	"github.com/quire-log/quire/internal/cli"
 	"github.com/quire-log/quire/internal/cli/setup"
 	"github.com/quire-log/quire/internal/config"
-	"github.com/quire-log/quire/internal/node/localcluster"
+	"github.com/quire-log/quire/internal/node"
 	"github.com/quire-log/quire/internal/security/certgen"
 	"github.com/quire-log/quire/internal/testing/clitest"
 	"github.com/quire-log/quire/internal/testing/guardtest"
+	"github.com/quire-log/quire/internal/testing/inprocess"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
@@ -80,10 +79,8 @@ func (s *secured) properties(text string) map[string]string {
 	return p
 }
 
-func (s *secured) start(properties string) *quire.Node {
-	n, err := quire.Start(guardtest.Context(s), quire.Options{
-		Log: slog.New(slog.NewTextHandler(&s.log, nil)), Properties: s.properties("admin.listener=127.0.0.1:0\nlog.dirs=" + s.dir + "/data\n" + properties),
-	})
+func (s *secured) start(properties string) *node.Node {
+	n, err := inprocess.Node(s, &s.log, s.properties("admin.listener=127.0.0.1:0\nlog.dirs="+s.dir+"/data\n"+properties))
 	must.Succeed(s, err)
 	s.Cleanup(func() { must.Succeed(s, n.Close(context.Background())) })
 	return n
@@ -142,14 +139,10 @@ func TestSecuredCluster(t *testing.T) {
 	guardtest.Expect(t, guardtest.Kill...)
 	s := newSecured(t)
 	root, alice := s.as("Node", time.Hour), s.as("Alice", time.Hour)
-	c, err := localcluster.Start(guardtest.Context(t), localcluster.Options{
-		Nodes: 3, Log: slog.New(slog.NewTextHandler(&s.log, nil)), Properties: func(int) map[string]string {
-			return s.properties(root + withACLs + "listener.security.protocol.map=PLAINTEXT:SSL,CONTROLLER:SSL\n" +
-				"ssl.client.auth=required\nssl.principal.mapping.rules=RULE:CN=(.*)/$1/L")
-		},
+	c := inprocess.Cluster(t, 3, &s.log, func(int) map[string]string {
+		return s.properties(root + withACLs + "listener.security.protocol.map=PLAINTEXT:SSL,CONTROLLER:SSL\n" +
+			"ssl.client.auth=required\nssl.principal.mapping.rules=RULE:CN=(.*)/$1/L")
 	})
-	must.Succeed(s, err)
-	defer func() { must.Succeed(s, c.Close()) }()
 	at := func(id int) string { return " --bootstrap-server " + c.Addr(id) }
 	s.expect(0, "", root, "kafka-topics --create --topic t --replica-assignment 1:2:3"+at(1))
 	s.expect(0, "", root, "kafka-acls --add --allow-principal User:alice --operation All --topic t --group *"+at(2))

@@ -1,7 +1,7 @@
 package webconsole_test
 
 import (
-	"log/slog"
+	"io"
 	"strings"
 	"testing"
 	"time"
@@ -10,21 +10,18 @@ import (
 
 	"github.com/quire-log/quire/internal/node/localcluster"
 	"github.com/quire-log/quire/internal/testing/guardtest"
+	"github.com/quire-log/quire/internal/testing/inprocess"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/quiretest"
 )
 
 // startCluster returns the console of the last node.
 func startCluster(t *testing.T, nodes int) (*localcluster.Cluster, console) {
-	cluster, err := localcluster.Start(guardtest.Context(t), localcluster.Options{
-		Nodes: nodes, Log: slog.New(slog.DiscardHandler), Properties: func(int) map[string]string {
-			return map[string]string{
-				"console.listener": "127.0.0.1:0", "offsets.topic.num.partitions": "1", "offsets.topic.replication.factor": "2",
-			}
-		},
+	cluster := inprocess.Cluster(t, nodes, io.Discard, func(int) map[string]string {
+		return map[string]string{
+			"console.listener": "127.0.0.1:0", "offsets.topic.num.partitions": "1", "offsets.topic.replication.factor": "2",
+		}
 	})
-	must.Succeed(t, err)
-	t.Cleanup(func() { must.Succeed(t, cluster.Close()) })
 	return cluster, console{t: t, url: cluster.Node(nodes).ConsoleURL()}
 }
 

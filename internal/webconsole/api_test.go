@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"math/rand/v2"
 	"net"
@@ -22,8 +23,8 @@ import (
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cli"
 	"github.com/quire-log/quire/internal/node"
-	"github.com/quire-log/quire/internal/node/localcluster"
 	"github.com/quire-log/quire/internal/testing/guardtest"
+	"github.com/quire-log/quire/internal/testing/inprocess"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/quiretest"
 )
@@ -110,13 +111,9 @@ func searchAll(c console, path string) map[int32][]int64 {
 }
 
 func TestOneConsoleShowsTheCluster(t *testing.T) {
-	cluster, err := localcluster.Start(guardtest.Context(t), localcluster.Options{
-		Nodes: 3, Log: slog.New(slog.DiscardHandler), Properties: func(id int) map[string]string {
-			return map[string]string{"console.listener": map[int]string{1: "127.0.0.1:0"}[id]}
-		},
+	cluster := inprocess.Cluster(t, 3, io.Discard, func(id int) map[string]string {
+		return map[string]string{"console.listener": map[int]string{1: "127.0.0.1:0"}[id]}
 	})
-	must.Succeed(t, err)
-	t.Cleanup(func() { must.Succeed(t, cluster.Close()) })
 	c := console{t: t, url: cluster.Node(1).ConsoleURL()}
 	c.await(`POST /topics {"name":"t","partitions":6,"replicationFactor":1}`, 200, "")
 	random, records := rand.New(rand.NewPCG(1, 2)), make([]*kgo.Record, 300)
@@ -169,13 +166,9 @@ func TestOneConsoleShowsTheCluster(t *testing.T) {
 }
 
 func TestALostQuorumIsOneFindingThatNamesTheVoters(t *testing.T) {
-	cluster, err := localcluster.Start(guardtest.Context(t), localcluster.Options{
-		Nodes: 3, Log: slog.New(slog.DiscardHandler), Properties: func(id int) map[string]string {
-			return map[string]string{"console.listener": map[int]string{1: "127.0.0.1:0"}[id]}
-		},
+	cluster := inprocess.Cluster(t, 3, io.Discard, func(id int) map[string]string {
+		return map[string]string{"console.listener": map[int]string{1: "127.0.0.1:0"}[id]}
 	})
-	must.Succeed(t, err)
-	t.Cleanup(func() { must.Succeed(t, cluster.Close()) })
 	c := console{t: t, url: cluster.Node(1).ConsoleURL()}
 	guardtest.Expect(t, guardtest.Kill...)
 	cluster.Kill(3)

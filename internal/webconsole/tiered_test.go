@@ -1,7 +1,7 @@
 package webconsole_test
 
 import (
-	"log/slog"
+	"io"
 	"os"
 	"path/filepath"
 	"sync"
@@ -9,8 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/quire-log/quire/internal/node/localcluster"
-	"github.com/quire-log/quire/internal/testing/guardtest"
+	"github.com/quire-log/quire/internal/testing/inprocess"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/quiretest"
 )
@@ -63,18 +62,14 @@ func TestMissingObjectIsNamed(t *testing.T) {
 func TestFollowerWithAnotherStoreIsAFinding(t *testing.T) {
 	t.Parallel()
 	stores := map[int]string{1: t.TempDir(), 2: t.TempDir()}
-	cluster, err := localcluster.Start(guardtest.Context(t), localcluster.Options{
-		Nodes: 2, Log: slog.New(slog.DiscardHandler), Properties: func(id int) map[string]string {
-			return map[string]string{
-				"console.listener": "127.0.0.1:0", "log.segment.bytes": "1048576", "remote.log.manager.task.interval.ms": "10",
-				"remote.log.storage.system.enable": "true", "remote.log.storage.url": "file://" + stores[id],
-				"rlmm.config.remote.log.metadata.topic.num.partitions":     "1",
-				"rlmm.config.remote.log.metadata.topic.replication.factor": "2",
-			}
-		},
+	cluster := inprocess.Cluster(t, 2, io.Discard, func(id int) map[string]string {
+		return map[string]string{
+			"console.listener": "127.0.0.1:0", "log.segment.bytes": "1048576", "remote.log.manager.task.interval.ms": "10",
+			"remote.log.storage.system.enable": "true", "remote.log.storage.url": "file://" + stores[id],
+			"rlmm.config.remote.log.metadata.topic.num.partitions":     "1",
+			"rlmm.config.remote.log.metadata.topic.replication.factor": "2",
+		}
 	})
-	must.Succeed(t, err)
-	t.Cleanup(func() { must.Succeed(t, cluster.Close()) })
 	c := console{t: t, url: cluster.Node(1).ConsoleURL()}
 	c.await(`POST /topics {"name":"t","partitions":1,"replicationFactor":2}`, 200, "")
 	c.await(`PATCH /topics/t/configs {"remote.storage.enable":"true"}`, 200, "")

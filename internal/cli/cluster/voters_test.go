@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"fmt"
+	"io"
 	"maps"
 	"net"
 	"regexp"
@@ -11,12 +12,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/kafkatools/acls"
 	"github.com/quire-log/quire/internal/node"
 	"github.com/quire-log/quire/internal/testing/clitest"
 	"github.com/quire-log/quire/internal/testing/guardtest"
+	"github.com/quire-log/quire/internal/testing/inprocess"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
@@ -63,11 +64,10 @@ func (c *growingCluster) try(id int, pairs ...string) error {
 	for i := 0; i < len(pairs); i += 2 {
 		p[pairs[i]] = pairs[i+1]
 	}
-	n, err := node.Start(guardtest.Context(c), node.Options{FS: vfs.NewMem(), Properties: p})
+	n, err := inprocess.Node(c, io.Discard, p)
 	if err != nil {
 		return err
 	}
-	c.Cleanup(n.Abort)
 	if c.nodes[id] = n; id == 1 {
 		e := n.Image().Controller(1).Endpoints[0]
 		c.controllers = append(c.controllers, net.JoinHostPort(e.Host, fmt.Sprint(e.Port)))

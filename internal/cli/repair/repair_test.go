@@ -1,6 +1,7 @@
 package repair
 
 import (
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -17,6 +18,7 @@ import (
 	"github.com/quire-log/quire/internal/storage/logdir"
 	"github.com/quire-log/quire/internal/testing/clitest"
 	"github.com/quire-log/quire/internal/testing/guardtest"
+	"github.com/quire-log/quire/internal/testing/inprocess"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
@@ -38,9 +40,7 @@ func newStoppedMachine(t *testing.T) *machine {
 }
 
 func (m *machine) start() (err error) {
-	m.node, err = node.Start(guardtest.Context(m), node.Options{Properties: map[string]string{
-		"log.dirs": m.dir, "listeners": "PLAINTEXT://127.0.0.1:0", "admin.listener": "", "disk.reserve.bytes": "0",
-	}})
+	m.node, err = inprocess.Node(m, io.Discard, map[string]string{"log.dirs": m.dir})
 	return err
 }
 

@@ -2,6 +2,7 @@ package serve
 
 import (
 	"fmt"
+	"io"
 	"io/fs"
 	"net/http"
 	"net/http/httptest"
@@ -14,10 +15,9 @@ import (
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/command"
-	"github.com/quire-log/quire/internal/node"
 	"github.com/quire-log/quire/internal/storage/logdir"
 	"github.com/quire-log/quire/internal/testing/clitest"
-	"github.com/quire-log/quire/internal/testing/guardtest"
+	"github.com/quire-log/quire/internal/testing/inprocess"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
@@ -100,10 +100,10 @@ func TestASingleContainerDrawsItsClusterIDOnce(t *testing.T) {
 
 func TestABrokerWithoutAClusterIDTakesThatOfItsController(t *testing.T) {
 	controller, first := must.ReservePort(t), t.TempDir()
-	n, err := node.Start(guardtest.Context(t), node.Options{Properties: map[string]string{
-		"node.id": "1", "log.dirs": first, "admin.listener": "", "controller.quorum.voters": "1@" + controller,
+	n, err := inprocess.Node(t, io.Discard, map[string]string{
+		"node.id": "1", "log.dirs": first, "controller.quorum.voters": "1@" + controller,
 		"listeners": "PLAINTEXT://127.0.0.1:0,CONTROLLER://" + controller,
-	}})
+	})
 	must.Succeed(t, err)
 	defer func() { must.Succeed(t, n.Close(t.Context())) }()
 	// The second container replaces the first, and has lost its files.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/binary"
 	"io"
-	"log/slog"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -21,6 +20,7 @@ import (
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/node/localcluster"
 	"github.com/quire-log/quire/internal/testing/guardtest"
+	"github.com/quire-log/quire/internal/testing/inprocess"
 )
 
 // The brokers that lead at first. Each partition's next replica takes over on a failure.
@@ -44,19 +44,13 @@ func startCluster(t *testing.T) *cluster {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	t.Cleanup(cancel)
 	c := &cluster{t: t, ctx: ctx, proxies: map[int]*proxy{1: newProxy(t), 2: newProxy(t), 3: newProxy(t)}}
-	var err error
-	c.Cluster, err = localcluster.Start(guardtest.Watch(ctx, t), localcluster.Options{
-		Nodes: 3, Log: slog.New(slog.NewTextHandler(t.Output(), nil)),
-		Properties: func(id int) map[string]string {
-			return map[string]string{
-				"advertised.listeners": "PLAINTEXT://" + c.proxies[id].Addr().String(), "admin.listener": "127.0.0.1:0",
-				"offsets.commit.timeout.ms": "60000", "group.initial.rebalance.delay.ms": "0", "replica.fetch.backoff.ms": "20",
-				"unsafe.internal.topic.changes.enable": "true", // a test deletes the transaction log
-			}
-		},
+	c.Cluster = inprocess.Cluster(t, 3, t.Output(), func(id int) map[string]string {
+		return map[string]string{
+			"advertised.listeners": "PLAINTEXT://" + c.proxies[id].Addr().String(), "admin.listener": "127.0.0.1:0",
+			"offsets.commit.timeout.ms": "60000", "group.initial.rebalance.delay.ms": "0", "replica.fetch.backoff.ms": "20",
+			"unsafe.internal.topic.changes.enable": "true", // a test deletes the transaction log
+		}
 	})
-	c.check(err)
-	t.Cleanup(func() { c.check(c.Close()) })
 	for id, p := range c.proxies {
 		p.serve(c.Addr(id))
 	}

@@ -12,24 +12,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
-	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/node"
 	"github.com/quire-log/quire/internal/private"
-	"github.com/quire-log/quire/internal/testing/guardtest"
+	"github.com/quire-log/quire/internal/testing/inprocess"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 func startNode(t *testing.T, settings map[string]string) (*node.Node, error) {
-	properties := map[string]string{
-		"listeners": "PLAINTEXT://127.0.0.1:0", "admin.listener": "", "schema.registry.listener": "127.0.0.1:0", "disk.reserve.bytes": "0",
-	}
+	properties := map[string]string{"schema.registry.listener": "127.0.0.1:0"}
 	maps.Copy(properties, settings)
-	n, err := node.Start(guardtest.Context(t), node.Options{Properties: properties, FS: vfs.NewMem()})
-	if err == nil {
-		t.Cleanup(n.Abort)
-	}
-	return n, err
+	return inprocess.Node(t, io.Discard, properties)
 }
 
 // A securedNode has the super user root, and the user app without ACLs. Their password is "pw".

@@ -3,7 +3,7 @@ package nodetest
 import (
 	"bytes"
 	"context"
-	"log/slog"
+	"io"
 	"os"
 	"slices"
 	"strings"
@@ -13,11 +13,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/quire-log/quire"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/guard"
+	"github.com/quire-log/quire/internal/node"
 	"github.com/quire-log/quire/internal/storage/logfile"
 	"github.com/quire-log/quire/internal/testing/guardtest"
+	"github.com/quire-log/quire/internal/testing/inprocess"
 	"github.com/quire-log/quire/internal/testing/storagetest"
 	"github.com/quire-log/quire/internal/tiered"
 	"github.com/quire-log/quire/quiretest"
@@ -39,18 +40,18 @@ func TestRecordsThatOnlyAPluginCanReadAreRefused(t *testing.T) {
 	dir, must := t.TempDir(), storagetest.Must
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	run := func(enable string, use func(*quire.Node)) error {
-		n, err := quire.Start(guardtest.Watch(ctx, t), quire.Options{Log: slog.New(slog.DiscardHandler), Properties: map[string]string{
-			"listeners": "PLAINTEXT://127.0.0.1:0", "admin.listener": "", "log.dirs": dir, "log.segment.bytes": "1048576",
+	run := func(enable string, use func(*node.Node)) error {
+		n, err := inprocess.Node(t, io.Discard, map[string]string{
+			"log.dirs": dir, "log.segment.bytes": "1048576",
 			"remote.log.storage.system.enable": enable, "remote.log.storage.url": "file://" + t.TempDir(),
-		}})
+		})
 		if err == nil {
 			defer func() { must(t, n.Close(ctx)) }()
 			use(n)
 		}
 		return err
 	}
-	must(t, run("true", func(n *quire.Node) {
+	must(t, run("true", func(n *node.Node) {
 		cl, err := kgo.NewClient(kgo.SeedBrokers(n.Addr()), kgo.ClientID("__remote_log_metadata_client_1_producer"),
 			kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MetadataMinAge(20*time.Millisecond), kgo.UnknownTopicRetries(-1))
 		must(t, err)
@@ -64,7 +65,7 @@ func TestRecordsThatOnlyAPluginCanReadAreRefused(t *testing.T) {
 			must(t, cl.ProduceSync(ctx, &kgo.Record{Topic: "orders", Value: make([]byte, 600_000)}, &kgo.Record{Topic: tiered.MetadataTopic, Value: value}).FirstErr())
 		}
 	}))
-	idle := func(*quire.Node) {}
+	idle := func(*node.Node) {}
 	must(t, run("true", idle)) // the plug-in's segment is still local too
 	must(t, os.Remove(dir+"/orders-0/00000000000000000000.log"))
 	must(t, os.Remove(dir+"/orders-0/"+logfile.SegmentList)) // as Kafka's local retention leaves it
@@ -92,10 +93,10 @@ func tierWithoutFirstMetadataSegment(t *testing.T, byKafka bool) {
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
 	run := func(use func(*kgo.Client, *kadm.Client)) {
-		n, err := quire.Start(guardtest.Watch(ctx, t), quire.Options{Log: slog.New(slog.DiscardHandler), Properties: map[string]string{
-			"listeners": "PLAINTEXT://127.0.0.1:0", "admin.listener": "", "log.dirs": dir, "log.segment.bytes": "1048576",
+		n, err := inprocess.Node(t, io.Discard, map[string]string{
+			"log.dirs": dir, "log.segment.bytes": "1048576",
 			"remote.log.storage.system.enable": "true", "remote.log.storage.url": "file://" + store, "remote.log.manager.task.interval.ms": "20",
-		}})
+		})
 		must(t, err)
 		defer func() { must(t, n.Close(t.Context())) }()
 		cl, err := kgo.NewClient(kgo.SeedBrokers(n.Addr()), kgo.ClientID("__remote_log_metadata_client_1_producer"),
@@ -154,10 +155,10 @@ func TestASecondClusterRefusesTheStore(t *testing.T) {
 
 func TestBrokenStoreIsLoggedAtTheStart(t *testing.T) {
 	var log bytes.Buffer
-	n, err := quire.Start(guardtest.Context(t), quire.Options{Log: slog.New(slog.NewTextHandler(&log, nil)), Properties: map[string]string{
-		"listeners": "PLAINTEXT://127.0.0.1:0", "admin.listener": "", "log.dirs": t.TempDir(),
+	n, err := inprocess.Node(t, &log, map[string]string{
+		"log.dirs":                         t.TempDir(),
 		"remote.log.storage.system.enable": "true", "remote.log.storage.url": "file://" + t.TempDir() + "/unmounted",
-	}})
+	})
 	storagetest.Must(t, err)
 	if storagetest.Must(t, n.Close(t.Context())); strings.Count(log.String(), "mount its disk") != 1 {
 		t.Error(&log)
