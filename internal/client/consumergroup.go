@@ -7,34 +7,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/quire-log/quire/internal/kmeta"
 )
-
-// A ConsumerGroup is what a coordinator says of a group, of either protocol. Epochs are nil in a classic one.
-type ConsumerGroup struct {
-	ID, State, Assignor    string
-	Epoch, AssignmentEpoch *int32
-	Members                []GroupMember
-}
-
-// A GroupMember is a member of a group, with its partitions in order.
-type GroupMember struct {
-	ID, Host, ClientID string
-	Instance           *string
-	Epoch              *int32 // nil: a member of the classic protocol
-	Upgraded           *bool  // nil: the coordinator does not tell
-	Assigned, Target   []TopicPartition
-	HasTarget          bool
-	Owned              []TopicPartition // what a classic member had when it last joined
-}
-
-// IsClassic reports whether the member uses the classic protocol, even in a group of the consumer protocol.
-func (m GroupMember) IsClassic() bool { return m.Epoch == nil || (m.Upgraded != nil && !*m.Upgraded) }
 
 // Rebalancing reports whether a classic group is in a rebalance. Between the two steps of a cooperative one it is
 // Stable, but the revoked partitions have no member.
-func (g *ConsumerGroup) Rebalancing() bool {
+func (g *Group) Rebalancing() bool {
 	assigned, owned := map[TopicPartition]bool{}, []TopicPartition(nil)
 	for _, m := range g.Members {
 		owned = append(owned, m.Owned...)
@@ -47,13 +24,13 @@ func (g *ConsumerGroup) Rebalancing() bool {
 }
 
 // DescribeConsumerGroup is DescribeConsumerGroups for one group.
-func (a *Admin) DescribeConsumerGroup(ctx context.Context, id string) (*ConsumerGroup, error) {
+func (a *Admin) DescribeConsumerGroup(ctx context.Context, id string) (*Group, error) {
 	return a.DescribeConsumerGroups(ctx, []string{id}).Of(id)
 }
 
 // DescribeConsumerGroups asks for groups: as consumer groups, and then for the rest as classic ones.
-func (a *Admin) DescribeConsumerGroups(ctx context.Context, ids []string) Answers[*ConsumerGroup] {
-	return askCoordinators(ctx, a, ids, func(ids []string, answers Answers[*ConsumerGroup]) error {
+func (a *Admin) DescribeConsumerGroups(ctx context.Context, ids []string) Answers[*Group] {
+	return askCoordinators(ctx, a, ids, func(ids []string, answers Answers[*Group]) error {
 		classic, err := a.describeConsumerProtocolGroups(ctx, ids, answers)
 		if err != nil || len(classic) == 0 {
 			return err
@@ -69,100 +46,46 @@ func CoordinatorAdmin(r Requests) *Admin {
 }
 
 // describeConsumerProtocolGroups returns the groups that do not exist with that protocol.
-func (a *Admin) describeConsumerProtocolGroups(ctx context.Context, ids []string, answers Answers[*ConsumerGroup]) ([]string, error) {
+func (a *Admin) describeConsumerProtocolGroups(ctx context.Context, ids []string, answers Answers[*Group]) ([]string, error) {
 	known, err := a.Supports(ctx, "describeConsumerGroups", int16(kmsg.ConsumerGroupDescribe))
 	if err != nil || !known {
 		return ids, err
 	}
-	req := kmsg.NewPtrConsumerGroupDescribeRequest()
-	req.Groups = ids
-	resp, err := Call[*kmsg.ConsumerGroupDescribeResponse](ctx, a, "describeConsumerGroups", req)
+	groups, err := a.DescribeGroups(ctx, ConsumerType, ids...)
 	if err != nil {
 		return nil, err
 	}
-	for _, r := range resp.Groups {
-		switch r.ErrorCode {
+	for _, g := range groups {
+		switch g.ErrorCode {
 		case 0:
-			answers.set(r.Group, consumerProtocolGroup(r), nil)
+			answers.set(g.ID, g, nil)
 		case kerr.GroupIDNotFound.Code, kerr.UnsupportedVersion.Code:
 		default:
-			if r.ErrorCode != kerr.GroupAuthorizationFailed.Code && a.dial != nil {
-				a.dial.observer.DescribeFailed(kmsg.ConsumerGroupDescribe, r.Group, r.ErrorCode)
+			if g.ErrorCode != kerr.GroupAuthorizationFailed.Code && a.dial != nil {
+				a.dial.observer.DescribeFailed(kmsg.ConsumerGroupDescribe, g.ID, g.ErrorCode)
 			}
-			answers.fail(r.Group, BrokerError(r.ErrorCode, r.ErrorMessage))
+			answers.fail(g.ID, BrokerError(g.ErrorCode, g.ErrorMessage))
 		}
 	}
 	return answers.lacking(ids), nil
 }
 
-func consumerProtocolGroup(r kmsg.ConsumerGroupDescribeResponseGroup) *ConsumerGroup {
-	g := &ConsumerGroup{ID: r.Group, State: r.State, Assignor: r.AssignorName, Epoch: &r.Epoch, AssignmentEpoch: &r.AssignmentEpoch}
-	for _, m := range r.Members {
-		one := GroupMember{ID: m.MemberID, Host: m.ClientHost, ClientID: m.ClientID, Instance: m.InstanceID, Epoch: &m.MemberEpoch,
-			HasTarget: true, Assigned: partitionsOf(m.Assignment), Target: partitionsOf(m.TargetAssignment)}
-		if m.MemberType >= 0 {
-			upgraded := m.MemberType == 1
-			one.Upgraded = &upgraded
-		}
-		g.Members = append(g.Members, one)
-	}
-	return g
-}
-
-func partitionsOf(assignment kmsg.Assignment) []TopicPartition {
-	var all []TopicPartition
-	for _, t := range assignment.TopicPartitions {
-		for _, p := range t.Partitions {
-			all = append(all, TopicPartition{Topic: t.Topic, Partition: p})
-		}
-	}
-	slices.SortFunc(all, ComparePartitions)
-	return all
-}
-
-func (a *Admin) describeClassicGroups(ctx context.Context, ids []string, answers Answers[*ConsumerGroup]) error {
-	req := kmsg.NewPtrDescribeGroupsRequest()
-	req.Groups = ids
-	resp, err := Call[*kmsg.DescribeGroupsResponse](ctx, a, "describeConsumerGroups", req)
+func (a *Admin) describeClassicGroups(ctx context.Context, ids []string, answers Answers[*Group]) error {
+	groups, err := a.DescribeGroups(ctx, ClassicType, ids...)
 	if err != nil {
 		return err
 	}
-	for _, r := range resp.Groups {
-		g, err := classicGroup(r)
-		answers.set(r.Group, g, err)
+	for _, g := range groups {
+		switch {
+		case g.ErrorCode != 0:
+			answers.fail(g.ID, BrokerError(g.ErrorCode, g.ErrorMessage))
+		case !g.hasConsumers():
+			answers.fail(g.ID, NewError(ErrArgument, "GroupId %s is not a consumer group (%s).", g.ID, g.ProtocolType))
+		default:
+			answers.set(g.ID, g, nil)
+		}
 	}
 	return nil
-}
-
-func classicGroup(r kmsg.DescribeGroupsResponseGroup) (*ConsumerGroup, error) {
-	if err := BrokerError(r.ErrorCode, r.ErrorMessage); err != nil {
-		return nil, err
-	}
-	if r.ProtocolType != "" && r.ProtocolType != "consumer" {
-		return nil, NewError(ErrArgument, "GroupId %s is not a consumer group (%s).", r.Group, r.ProtocolType)
-	}
-	g := &ConsumerGroup{ID: r.Group, State: r.State, Assignor: r.Protocol}
-	for _, m := range r.Members {
-		one := GroupMember{ID: m.MemberID, Host: m.ClientHost, ClientID: m.ClientID, Instance: m.InstanceID}
-		if s, _, err := kmeta.ReadSubscription(m.ProtocolMetadata); err == nil {
-			for _, t := range s.OwnedPartitions {
-				for _, p := range t.Partitions {
-					one.Owned = append(one.Owned, TopicPartition{Topic: t.Topic, Partition: p})
-				}
-			}
-		}
-		var assignment kmsg.ConsumerMemberAssignment
-		if len(m.MemberAssignment) > 0 && assignment.ReadFrom(m.MemberAssignment) == nil {
-			for _, t := range assignment.Topics {
-				for _, p := range t.Partitions {
-					one.Assigned = append(one.Assigned, TopicPartition{Topic: t.Topic, Partition: p})
-				}
-			}
-		}
-		slices.SortFunc(one.Assigned, ComparePartitions)
-		g.Members = append(g.Members, one)
-	}
-	return g, nil
 }
 
 // A CommittedOffset is a group's position in a partition.

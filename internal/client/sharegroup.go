@@ -8,19 +8,17 @@ import (
 )
 
 // DescribeShareGroups asks for share groups.
-func (a *Admin) DescribeShareGroups(ctx context.Context, ids []string) Answers[*kmsg.ShareGroupDescribeResponseGroup] {
-	return askCoordinators(ctx, a, ids, func(ids []string, answers Answers[*kmsg.ShareGroupDescribeResponseGroup]) error {
+func (a *Admin) DescribeShareGroups(ctx context.Context, ids []string) Answers[*Group] {
+	return askCoordinators(ctx, a, ids, func(ids []string, answers Answers[*Group]) error {
 		if err := a.RequireAPI(ctx, "describeShareGroups", kmsg.ShareGroupDescribe, "SHARE_GROUP_DESCRIBE"); err != nil {
 			return err
 		}
-		req := kmsg.NewPtrShareGroupDescribeRequest()
-		req.GroupIDs = ids
-		resp, err := Call[*kmsg.ShareGroupDescribeResponse](ctx, a, "describeShareGroups", req)
+		groups, err := a.DescribeGroups(ctx, ShareType, ids...)
 		if err != nil {
 			return err
 		}
-		for _, g := range resp.Groups {
-			answers.set(g.GroupID, &g, BrokerError(g.ErrorCode, g.ErrorMessage))
+		for _, g := range groups {
+			answers.set(g.ID, g, BrokerError(g.ErrorCode, g.ErrorMessage))
 		}
 		return nil
 	})

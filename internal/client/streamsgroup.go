@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// A StreamsGroup is what a coordinator says of one.
+// A StreamsGroup is all that a coordinator says of one, with the topology and the tasks that a Group lacks.
 type StreamsGroup struct {
 	kmsg.StreamsGroupDescribeResponseGroup
 	Coordinator Coordinator
@@ -108,30 +108,44 @@ func (g *StreamsGroup) Reads(topic string, inner bool) bool {
 	return false
 }
 
-// Assigned are the partitions that the members' active tasks read.
-func (g *StreamsGroup) Assigned() ([]TopicPartition, error) {
-	parts := g.Subtopologies()
-	var all []TopicPartition
-	for _, m := range g.Members {
-		for _, task := range m.Assignment.ActiveTasks {
-			i := slices.IndexFunc(parts, func(s kmsg.StreamsGroupDescribeResponseGroupTopologySubtopology) bool {
-				return s.SubtopologyID == task.SubtopologyID
-			})
-			if i < 0 {
-				return nil, NewError(ErrArgument, "Subtopology %s not found in group description!", task.SubtopologyID)
-			}
-			topics := slices.Clone(parts[i].SourceTopics)
-			for _, t := range parts[i].RepartitionSourceTopics {
-				topics = append(topics, t.Topic)
+// Consumers are the members, each of which is assigned the partitions that its active tasks read, in the order of the tasks.
+func (g *StreamsGroup) Consumers() ([]GroupMember, error) {
+	members := streamsGroup(g.StreamsGroupDescribeResponseGroup).Members
+	for i := range members {
+		m := &members[i]
+		for _, tasks := range m.Assignment {
+			topics, err := g.topicsReadBy(tasks.Name)
+			if err != nil {
+				return nil, err
 			}
 			for _, topic := range topics {
-				for _, p := range task.Partitions {
-					all = append(all, TopicPartition{Topic: topic, Partition: p})
-				}
+				m.Assigned = appendPartitions(m.Assigned, topic, tasks.Partitions)
 			}
 		}
 	}
-	return all, nil
+	return members, nil
+}
+
+func (g *StreamsGroup) topicsReadBy(subtopology string) ([]string, error) {
+	for _, s := range g.Subtopologies() {
+		if s.SubtopologyID == subtopology {
+			topics := slices.Clone(s.SourceTopics)
+			for _, t := range s.RepartitionSourceTopics {
+				topics = append(topics, t.Topic)
+			}
+			return topics, nil
+		}
+	}
+	return nil, NewError(ErrArgument, "Subtopology %s not found in group description!", subtopology)
+}
+
+// Assigned are the partitions of all Consumers.
+func (g *StreamsGroup) Assigned() (all []TopicPartition, _ error) {
+	members, err := g.Consumers()
+	for _, m := range members {
+		all = append(all, m.Assigned...)
+	}
+	return all, err
 }
 
 // AssignedInStreams is Assigned for all groups that have a valid description.

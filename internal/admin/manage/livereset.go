@@ -20,7 +20,7 @@ type LiveReset struct {
 	Admin *client.Admin
 	Group string
 	// Describe returns the group as it is now.
-	Describe func(context.Context) (*client.ConsumerGroup, error)
+	Describe func(context.Context) (*client.Group, error)
 	// Warn receives the reasons why a member may have kept its position, or a partition was left alone.
 	Warn func(text string)
 }
@@ -184,7 +184,7 @@ func (r LiveReset) move(
 const resetRetryAfter = 20 * time.Millisecond
 
 // fence removes the members of a group, and adds them to out. A member that has left meanwhile is no error.
-func (r LiveReset) fence(ctx context.Context, g *client.ConsumerGroup, out map[string]client.GroupMember) error {
+func (r LiveReset) fence(ctx context.Context, g *client.Group, out map[string]client.GroupMember) error {
 	leave := kmsg.NewPtrLeaveGroupRequest()
 	leave.Group = r.Group
 	for _, m := range g.Members {

@@ -213,7 +213,7 @@ func (r *liveReset) run(ctx context.Context, timeout time.Duration) error {
 // changes ties the rows to the offsets of the plan where those can become stale: while a person reads the plan, and if a running
 // group's new offsets follow from its progress or from the end of the log.
 func (r *liveReset) changes(
-	g *client.ConsumerGroup, committed map[client.TopicPartition]int64, rows []client.PartitionOffset,
+	g *client.Group, committed map[client.TopicPartition]int64, rows []client.PartitionOffset,
 ) (all []manage.OffsetChange) {
 	relative := slices.Contains([]manage.ResetKind{manage.ResetShift, manage.ResetToCurrent, manage.ResetToLatest}, r.target.Kind)
 	for _, row := range rows {
@@ -286,7 +286,7 @@ func (r *liveReset) confirmAndApply(ctx context.Context, rows []manage.OffsetCha
 }
 
 // group describes the group. A group that does not exist has no members; the commit creates it.
-func (r *liveReset) group(ctx context.Context) (*client.ConsumerGroup, error) {
+func (r *liveReset) group(ctx context.Context) (*client.Group, error) {
 	g, err := r.DescribeConsumerGroup(ctx, r.id)
 	if err != nil && client.Is(err, kerr.GroupIDNotFound) {
 		all, _ := r.ListGroups(ctx, kmsg.NewPtrListGroupsRequest()) // only for a better message
@@ -298,16 +298,16 @@ func (r *liveReset) group(ctx context.Context) (*client.ConsumerGroup, error) {
 			case kind == "streams" && other.GroupState != "Empty":
 				return nil, fmt.Errorf("%s is a streams group, whose members cannot be made to rejoin; stop the application first", r.id)
 			case kind == "streams":
-				return &client.ConsumerGroup{ID: r.id, State: other.GroupState}, nil
+				return &client.Group{ID: r.id, State: other.GroupState}, nil
 			}
 		}
-		return &client.ConsumerGroup{ID: r.id, State: newGroup}, nil
+		return &client.Group{ID: r.id, State: newGroup}, nil
 	}
 	return g, err
 }
 
 // show prints the plan.
-func (r *liveReset) show(g *client.ConsumerGroup, commits []client.CommittedOffset, rows []client.PartitionOffset) {
+func (r *liveReset) show(g *client.Group, commits []client.CommittedOffset, rows []client.PartitionOffset) {
 	holder := map[client.TopicPartition]string{}
 	for _, m := range g.Members {
 		for _, p := range m.Assigned {

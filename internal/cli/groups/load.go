@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/client"
 )
@@ -17,8 +16,8 @@ const groupsPerLoad = 250
 
 // loadedGroups is what the coordinators have said about some groups.
 type loadedGroups struct {
-	consumers    client.Answers[*client.ConsumerGroup]
-	shares       client.Answers[*kmsg.ShareGroupDescribeResponseGroup]
+	consumers    client.Answers[*client.Group]
+	shares       client.Answers[*client.Group]
 	streams      client.Answers[*client.StreamsGroup]
 	commits      client.Answers[[]client.CommittedOffset]
 	shareOffsets client.Answers[[]client.ShareOffset]
@@ -88,54 +87,33 @@ func cannotBeDescribed(err error) bool {
 }
 
 func (l *loadedGroups) members(listed listedGroup) ([]client.GroupMember, error) {
+	described := l.consumers
 	switch listed.Type {
 	case "share":
-		return l.shareMembers(listed.Name)
+		described = l.shares
 	case "streams":
 		return l.streamsMembers(listed.Name)
 	}
-	g, err := l.consumers.Of(listed.Name)
+	g, err := described.Of(listed.Name)
 	if err != nil {
 		return nil, err
 	}
 	return g.Members, nil
 }
 
-func (l *loadedGroups) shareMembers(id string) (members []client.GroupMember, _ error) {
-	g, err := l.shares.Of(id)
+func (l *loadedGroups) streamsMembers(id string) ([]client.GroupMember, error) {
+	g, err := l.streams.Of(id)
 	if err != nil {
 		return nil, err
 	}
-	for _, m := range g.Members {
-		one := client.GroupMember{ID: m.MemberID, Host: m.ClientHost, ClientID: m.ClientID}
-		for _, t := range m.Assignment.TopicPartitions {
-			for _, p := range t.Partitions {
-				one.Assigned = append(one.Assigned, client.TopicPartition{Topic: t.Topic, Partition: p})
-			}
-		}
-		members = append(members, one)
+	if l.existingErr != nil {
+		return nil, l.existingErr
 	}
-	return members, nil
-}
-
-func (l *loadedGroups) streamsMembers(id string) (members []client.GroupMember, _ error) {
-	g, err := l.streams.Of(id)
-	if err = cmp.Or(err, l.existingErr); err != nil {
-		return nil, err
+	members, err := g.Consumers()
+	for i, m := range members {
+		members[i].Assigned = slices.DeleteFunc(m.Assigned, func(p client.TopicPartition) bool { return !l.existing[p] })
 	}
-	for i, m := range g.Members {
-		alone := *g
-		alone.Members = g.Members[i : i+1]
-		assigned, err := alone.Assigned()
-		if err != nil {
-			return nil, err
-		}
-		assigned = slices.DeleteFunc(assigned, func(p client.TopicPartition) bool { return !l.existing[p] })
-		members = append(members, client.GroupMember{
-			ID: m.MemberID, Instance: m.InstanceID, Host: m.ClientHost, ClientID: m.ClientID, Assigned: assigned,
-		})
-	}
-	return members, nil
+	return members, err
 }
 
 // offsets returns a group's committed offsets. For a share group it also returns the lag, which only the coordinator knows.

@@ -26,7 +26,7 @@ func (c *groupsCommand) describe(ctx context.Context) error {
 	javacompat.HashMapOrder(ids, javacompat.HashCode, javacompat.HashMapCapacity) // the order decides which group's failure is reported
 	c.read.chosen = ids
 	described := c.DescribeConsumerGroups(ctx, ids)
-	var groups []*client.ConsumerGroup
+	var groups []*client.Group
 	for _, id := range ids {
 		g, err := described.Of(id)
 		if err != nil {
@@ -34,7 +34,7 @@ func (c *groupsCommand) describe(ctx context.Context) error {
 		}
 		groups = append(groups, g)
 	}
-	slices.SortFunc(groups, func(a, b *client.ConsumerGroup) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(groups, func(a, b *client.Group) int { return cmp.Compare(a.ID, b.ID) })
 	switch verbose := c.set.Has("verbose"); {
 	case c.set.Has("members"):
 		for _, g := range groups {
@@ -67,7 +67,7 @@ func (c *groupsCommand) describe(ctx context.Context) error {
 }
 
 // shows prints a notice if the group's state needs one, and reports whether there is a table to print.
-func (c *groupsCommand) shows(g *client.ConsumerGroup, rows bool) bool {
+func (c *groupsCommand) shows(g *client.Group, rows bool) bool {
 	switch g.State {
 	case "Dead":
 		printGroupError(c.env, "Consumer group '"+g.ID+"' does not exist.")
@@ -89,7 +89,7 @@ type offsetRow struct {
 var noMember = client.GroupMember{ID: missingColumn, Host: missingColumn, ClientID: missingColumn}
 
 // offsetTables returns the table of each group.
-func (c *groupsCommand) offsetTables(ctx context.Context, groups []*client.ConsumerGroup) ([][]offsetRow, error) {
+func (c *groupsCommand) offsetTables(ctx context.Context, groups []*client.Group) ([][]offsetRow, error) {
 	commits, all := make([][]client.CommittedOffset, len(groups)), map[client.TopicPartition]bool{}
 	for i, g := range groups {
 		var err error
@@ -125,7 +125,7 @@ func byPartition(commits []client.CommittedOffset) map[client.TopicPartition]cli
 }
 
 // offsetRows lists a group's partitions: first the assigned ones, from the member with the most, and then the unassigned ones.
-func offsetRows(g *client.ConsumerGroup, commits []client.CommittedOffset, ends map[client.TopicPartition]int64) []offsetRow {
+func offsetRows(g *client.Group, commits []client.CommittedOffset, ends map[client.TopicPartition]int64) []offsetRow {
 	place, free := byPartition(commits), byPartition(commits)
 	members := slices.Clone(g.Members)
 	slices.SortStableFunc(members, func(a, b client.GroupMember) int { return len(b.Assigned) - len(a.Assigned) })
@@ -184,7 +184,7 @@ func orMissing(n *int32) string {
 }
 
 // printMembers prints the members, starting with the one that has the most partitions.
-func printMembers(w io.Writer, g *client.ConsumerGroup, verbose bool) {
+func printMembers(w io.Writer, g *client.Group, verbose bool) {
 	static, migrating := false, false
 	members := slices.Clone(g.Members)
 	slices.SortStableFunc(members, func(a, b client.GroupMember) int { return len(b.Assigned) - len(a.Assigned) })
@@ -215,7 +215,7 @@ func printMembers(w io.Writer, g *client.ConsumerGroup, verbose bool) {
 	}, rows)
 }
 
-func printState(w io.Writer, g *client.ConsumerGroup, coordinator client.Coordinator, verbose bool) {
+func printState(w io.Writer, g *client.Group, coordinator client.Coordinator, verbose bool) {
 	printGroupTable(w, []groupColumn{
 		{title: "GROUP", width: minColumn}, {title: "COORDINATOR (ID)", width: 25}, {title: "ASSIGNMENT-STRATEGY", width: 20, fixed: true},
 		{title: "STATE", width: 20, fixed: true}, {title: "GROUP-EPOCH", width: 15, fixed: true, hidden: !verbose},

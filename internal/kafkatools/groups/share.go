@@ -219,7 +219,7 @@ func (c *shareGroupsCommand) describe(ctx context.Context) error {
 	}
 	c.read.chosen = ids
 	described := c.DescribeShareGroups(ctx, ids)
-	ask := func(_ context.Context, id string) (*kmsg.ShareGroupDescribeResponseGroup, error) {
+	ask := func(_ context.Context, id string) (*client.Group, error) {
 		return described.Of(id)
 	}
 	return describeEach(ctx, &c.groupsCommand, ids, ask, c.printState, c.printMembers, c.printOffsets)
@@ -250,19 +250,19 @@ func describeEach[G any](
 }
 
 // noMembers prints a notice if a group is empty or dead. It reports whether there is still a table to print.
-func (c *shareGroupsCommand) noMembers(g *kmsg.ShareGroupDescribeResponseGroup) bool {
+func (c *shareGroupsCommand) noMembers(g *client.Group) bool {
 	switch {
-	case g.GroupState == "Dead":
-		fmt.Fprintf(c.env.Stderr, "\nShare group '%s' does not exist.\n", g.GroupID)
+	case g.State == "Dead":
+		fmt.Fprintf(c.env.Stderr, "\nShare group '%s' does not exist.\n", g.ID)
 		return false
 	case len(g.Members) == 0:
-		fmt.Fprintf(c.env.Stderr, "\nShare group '%s' has no active members.\n", g.GroupID)
+		fmt.Fprintf(c.env.Stderr, "\nShare group '%s' has no active members.\n", g.ID)
 	}
 	return true
 }
 
-func (c *shareGroupsCommand) printState(ctx context.Context, g *kmsg.ShareGroupDescribeResponseGroup) error {
-	coordinator, err := c.coordinatorOf(ctx, g.GroupID)
+func (c *shareGroupsCommand) printState(ctx context.Context, g *client.Group) error {
+	coordinator, err := c.coordinatorOf(ctx, g.ID)
 	if err != nil {
 		return javacompat.ExecutionException(err)
 	}
@@ -273,26 +273,19 @@ func (c *shareGroupsCommand) printState(ctx context.Context, g *kmsg.ShareGroupD
 	printGroupTable(c.env.Stdout, []groupColumn{
 		{title: "GROUP", width: minColumn}, {title: "COORDINATOR (ID)", width: 25}, {title: "STATE", width: 15, fixed: true},
 		{title: "GROUP-EPOCH", width: 15, fixed: true, hidden: !verbose}, {title: "ASSIGNMENT-EPOCH", width: 17, fixed: true, hidden: !verbose}, {title: "#MEMBERS"},
-	}, [][]string{{g.GroupID, coordinatorText(coordinator), g.GroupState,
-		strconv.Itoa(int(g.GroupEpoch)), strconv.Itoa(int(g.AssignmentEpoch)), strconv.Itoa(len(g.Members))}})
+	}, [][]string{{g.ID, coordinatorText(coordinator), g.State,
+		strconv.Itoa(int(*g.Epoch)), strconv.Itoa(int(*g.AssignmentEpoch)), strconv.Itoa(len(g.Members))}})
 	return nil
 }
 
-func (c *shareGroupsCommand) printMembers(_ context.Context, g *kmsg.ShareGroupDescribeResponseGroup) error {
+func (c *shareGroupsCommand) printMembers(_ context.Context, g *client.Group) error {
 	if !c.noMembers(g) || len(g.Members) == 0 {
 		return nil
 	}
 	var rows [][]string
 	for _, m := range g.Members {
-		var all []client.TopicPartition
-		for _, t := range m.Assignment.TopicPartitions {
-			for _, p := range t.Partitions {
-				all = append(all, client.TopicPartition{Topic: t.Topic, Partition: p})
-			}
-		}
-		slices.SortFunc(all, client.ComparePartitions)
-		rows = append(rows, []string{g.GroupID, m.MemberID, m.ClientHost, m.ClientID,
-			strconv.Itoa(len(all)), strconv.Itoa(int(m.MemberEpoch)), client.AssignmentText(all)})
+		rows = append(rows, []string{g.ID, m.ID, m.Host, m.ClientID,
+			strconv.Itoa(len(m.Assigned)), strconv.Itoa(int(*m.Epoch)), client.AssignmentText(m.Assigned)})
 	}
 	printGroupTable(c.env.Stdout, []groupColumn{
 		{title: "GROUP", width: minColumn}, {title: "CONSUMER-ID", width: minColumn}, {title: "HOST", width: minColumn}, {title: "CLIENT-ID", width: minColumn},
@@ -301,13 +294,13 @@ func (c *shareGroupsCommand) printMembers(_ context.Context, g *kmsg.ShareGroupD
 	return nil
 }
 
-func (c *shareGroupsCommand) printOffsets(ctx context.Context, g *kmsg.ShareGroupDescribeResponseGroup) error {
-	offsets, err := c.shareOffsetsOf(ctx, g.GroupID)
+func (c *shareGroupsCommand) printOffsets(ctx context.Context, g *client.Group) error {
+	offsets, err := c.shareOffsetsOf(ctx, g.ID)
 	if err != nil {
 		return javacompat.ExecutionException(err)
 	}
 	if len(offsets) == 0 {
-		fmt.Fprintf(c.env.Stdout, "\nShare group '%s' has no offset information.\n", g.GroupID)
+		fmt.Fprintf(c.env.Stdout, "\nShare group '%s' has no offset information.\n", g.ID)
 		return nil
 	}
 	known := func(n int64) string {
@@ -318,7 +311,7 @@ func (c *shareGroupsCommand) printOffsets(ctx context.Context, g *kmsg.ShareGrou
 	}
 	var rows [][]string
 	for _, o := range offsets {
-		rows = append(rows, []string{g.GroupID, o.Topic, strconv.Itoa(int(o.Partition)),
+		rows = append(rows, []string{g.ID, o.Topic, strconv.Itoa(int(o.Partition)),
 			known(int64(o.Epoch)), known(o.Start), known(o.Lag)})
 	}
 	printGroupTable(c.env.Stdout, []groupColumn{

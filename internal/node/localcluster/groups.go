@@ -23,7 +23,7 @@ func (c *Cluster) withGroup(ctx context.Context, name string, act func(*group) e
 		if err != nil {
 			return err
 		}
-		if len(g.members) == 0 {
+		if len(g.Members) == 0 {
 			return fmt.Errorf("there is no consumer group %q with members: wait until a consumer has joined it", name)
 		}
 		return act(g)
@@ -36,15 +36,15 @@ func (c *Cluster) withGroup(ctx context.Context, name string, act func(*group) e
 func (c *Cluster) Rebalance(ctx context.Context, name string) (removed string, _ error) {
 	err := c.withGroup(ctx, name, func(g *group) error {
 		switch g.kind {
-		case shareGroup:
+		case client.ShareType:
 			return fmt.Errorf("%s is a share group, whose members own no partitions and so revoke none: expire a member instead", name)
-		case streamsGroup:
+		case client.StreamsType:
 			return fmt.Errorf("%s is a streams group, which cannot be made to rebalance: start another instance of the application", name)
 		}
 		switch err := g.coordinator.ForceRebalance(name); {
 		case errors.Is(err, kerr.InconsistentGroupProtocol):
-			removed = g.members[0].id
-			return g.remove(ctx, g.members[0])
+			removed = g.Members[0].ID
+			return g.remove(ctx, g.Members[0])
 		case err != nil:
 			return fmt.Errorf("group %s cannot rebalance: %w", name, err)
 		}
@@ -58,16 +58,16 @@ func (c *Cluster) Rebalance(ctx context.Context, name string) (removed string, _
 // without a chance to commit, and joins again. An empty clientID selects any member.
 func (c *Cluster) ExpireMember(ctx context.Context, name, clientID string) (id string, _ error) {
 	err := c.withGroup(ctx, name, func(g *group) error {
-		if g.kind == streamsGroup {
+		if g.kind == client.StreamsType {
 			return fmt.Errorf("%s is a streams group, whose members cannot be expired: fail its heartbeats instead", name)
 		}
 		var clientIDs []string
-		for _, m := range g.members {
-			if clientID == "" || m.clientID == clientID {
-				id = m.id
+		for _, m := range g.Members {
+			if clientID == "" || m.ClientID == clientID {
+				id = m.ID
 				return g.remove(ctx, m)
 			}
-			clientIDs = append(clientIDs, m.clientID)
+			clientIDs = append(clientIDs, m.ClientID)
 		}
 		return fmt.Errorf("no member of group %s has the client id %q; they have %q", name, clientID, clientIDs)
 	})
@@ -78,18 +78,18 @@ func (c *Cluster) ExpireMember(ctx context.Context, name, clientID string) (id s
 	return id, nil
 }
 
-func (g *group) remove(ctx context.Context, m groupMember) error {
+func (g *group) remove(ctx context.Context, m client.GroupMember) error {
 	via := ownClient(g.coordinator)
-	if g.kind == shareGroup {
+	if g.kind == client.ShareType {
 		const leaving = -1
-		resp, err := (&kmsg.ShareGroupHeartbeatRequest{GroupID: g.name, MemberID: m.id, MemberEpoch: leaving}).RequestWith(ctx, via)
+		resp, err := (&kmsg.ShareGroupHeartbeatRequest{GroupID: g.ID, MemberID: m.ID, MemberEpoch: leaving}).RequestWith(ctx, via)
 		if err != nil {
 			return err
 		}
 		return client.BrokerError(resp.ErrorCode, resp.ErrorMessage)
 	}
-	leaver := kmsg.LeaveGroupRequestMember{MemberID: m.id, InstanceID: m.instanceID, Reason: new("a test expired the member")}
-	resp, err := (&kmsg.LeaveGroupRequest{Group: g.name, Members: []kmsg.LeaveGroupRequestMember{leaver}}).RequestWith(ctx, via)
+	leaver := kmsg.LeaveGroupRequestMember{MemberID: m.ID, InstanceID: m.Instance, Reason: new("a test expired the member")}
+	resp, err := (&kmsg.LeaveGroupRequest{Group: g.ID, Members: []kmsg.LeaveGroupRequestMember{leaver}}).RequestWith(ctx, via)
 	if err != nil {
 		return err
 	}
@@ -110,12 +110,12 @@ func (c *Cluster) WaitForGroup(ctx context.Context, name string, members int) er
 		switch {
 		case err != nil:
 			return err
-		case len(g.members) != members:
+		case len(g.Members) != members:
 			return notYet("group %s has %s, not %d; a consumer may have to poll to join",
-				name, units.Count(int64(len(g.members)), "member"), members)
-		case members > 0 && g.state != "Stable":
-			return notYet("group %s is in the state %s; a consumer may have to poll to finish a rebalance", name, g.state)
-		case members > 0 && g.unassigned:
+				name, units.Count(int64(len(g.Members)), "member"), members)
+		case members > 0 && g.State != "Stable":
+			return notYet("group %s is in the state %s; a consumer may have to poll to finish a rebalance", name, g.State)
+		case members > 0 && g.hasUnassigned():
 			return notYet("group %s has partitions without a member", name)
 		}
 		return nil

@@ -4,9 +4,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/quire-log/quire/internal/base/panics"
+	"github.com/quire-log/quire/internal/client"
 )
 
 type member struct {
@@ -18,93 +17,26 @@ type member struct {
 	Assignment map[string][]int32 `json:"assignment"`
 }
 
-// addMember returns the new member's empty assignment.
-func (g *groupDetail) addMember(id string, instance *string, client, host string) map[string][]int32 {
-	m := member{id, instance, client, host, map[string][]int32{}}
-	g.Members = append(g.Members, m)
-	return m.Assignment
-}
-
-// describeMembers uses the describe request of the group's type.
 func (c *call) describeMembers(g *groupDetail) error {
-	switch g.Type {
-	case "consumer":
-		return c.consumerMembers(g)
-	case "share":
-		return c.shareMembers(g)
-	case "streams":
-		return c.streamsMembers(g)
-	}
-	return c.classicMembers(g)
-}
-
-func (c *call) classicMembers(g *groupDetail) error {
-	resp, err := (&kmsg.DescribeGroupsRequest{Groups: []string{g.ID}}).RequestWith(c.ctx, c.client)
+	groups, err := client.Once(c.client).DescribeGroups(c.ctx, g.Type, g.ID)
 	if err != nil {
 		return err
 	}
-	d := resp.Groups[0]
-	g.Assignor = d.Protocol
-	for _, m := range d.Members {
-		assigned := g.addMember(m.MemberID, m.InstanceID, m.ClientID, m.ClientHost)
-		var a kmsg.ConsumerMemberAssignment
-		if d.ProtocolType != "consumer" || a.ReadFrom(m.MemberAssignment) != nil { // other protocols assign opaque bytes
-			continue
-		}
-		for _, t := range a.Topics {
-			if c.seesTopic(t.Topic) { // the other describe requests check this themselves
-				assigned[t.Topic] = t.Partitions
+	described := groups[0]
+	g.Assignor = described.Assignor
+	for _, m := range described.Members {
+		assignment := map[string][]int32{}
+		for _, portion := range m.Assignment {
+			switch {
+			case g.Type == client.StreamsType:
+				assignment["subtopology "+portion.Name] = portion.Partitions
+			case c.seesTopic(portion.Name): // the coordinator does not check this for a classic group
+				assignment[portion.Name] = portion.Partitions
 			}
 		}
+		g.Members = append(g.Members, member{m.ID, m.Instance, m.ClientID, m.Host, assignment})
 	}
-	return kafkaError(d.ErrorCode, d.ErrorMessage)
-}
-
-func (c *call) consumerMembers(g *groupDetail) error {
-	resp, err := (&kmsg.ConsumerGroupDescribeRequest{Groups: []string{g.ID}}).RequestWith(c.ctx, c.client)
-	if err != nil {
-		return err
-	}
-	d := resp.Groups[0]
-	g.Assignor = d.AssignorName
-	for _, m := range d.Members {
-		assigned := g.addMember(m.MemberID, m.InstanceID, m.ClientID, m.ClientHost)
-		for _, t := range m.Assignment.TopicPartitions {
-			assigned[t.Topic] = t.Partitions
-		}
-	}
-	return kafkaError(d.ErrorCode, d.ErrorMessage)
-}
-
-func (c *call) shareMembers(g *groupDetail) error {
-	resp, err := (&kmsg.ShareGroupDescribeRequest{GroupIDs: []string{g.ID}}).RequestWith(c.ctx, c.client)
-	if err != nil {
-		return err
-	}
-	d := resp.Groups[0]
-	g.Assignor = d.Assignor
-	for _, m := range d.Members {
-		assigned := g.addMember(m.MemberID, nil, m.ClientID, m.ClientHost)
-		for _, t := range m.Assignment.TopicPartitions {
-			assigned[t.Topic] = t.Partitions
-		}
-	}
-	return kafkaError(d.ErrorCode, d.ErrorMessage)
-}
-
-func (c *call) streamsMembers(g *groupDetail) error {
-	resp, err := (&kmsg.StreamsGroupDescribeRequest{Groups: []string{g.ID}}).RequestWith(c.ctx, c.client)
-	if err != nil {
-		return err
-	}
-	d := resp.Groups[0]
-	for _, m := range d.Members {
-		assigned := g.addMember(m.MemberID, m.InstanceID, m.ClientID, m.ClientHost)
-		for _, t := range m.Assignment.ActiveTasks {
-			assigned["subtopology "+t.SubtopologyID] = t.Partitions
-		}
-	}
-	return kafkaError(d.ErrorCode, d.ErrorMessage)
+	return kafkaError(described.ErrorCode, described.ErrorMessage)
 }
 
 // membersWait bounds the wait for a group's members. Its coordinator answers only once the earlier commits are replicated, and a follower

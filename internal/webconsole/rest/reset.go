@@ -256,7 +256,7 @@ func (c *call) resetRunning(changes []manage.OffsetChange) (any, error) {
 	local, warnings := client.CoordinatorAdmin(c.askCoordinator), []string{}
 	reset := manage.LiveReset{
 		Admin: local, Group: c.group(),
-		Describe: func(ctx context.Context) (*client.ConsumerGroup, error) {
+		Describe: func(ctx context.Context) (*client.Group, error) {
 			return local.DescribeConsumerGroup(ctx, c.group())
 		},
 		Warn: func(text string) { warnings = append(warnings, text) },
