@@ -17,6 +17,7 @@ var examples = []struct {
 	{`[-0.0,1.50,1e2,1.5e1,12e-1,0.000001,0.00000012,0e3]`, Options{Decimals: true}, `[0.0,1.50,1E+2,15,1.2,0.000001,1.2E-7,0E+3]`},
 	{"/* a */[\"//\", // b\n1]", Options{Comments: true}, `["//",1]`},
 	{`[NaN,-Infinity,"NaN"]`, Options{NonFinite: true}, `["NaN","-Infinity","NaN"]`},
+	{"{\"\xff\":\"\\ud83d\"}", Options{}, "{\"\uFFFD\":\"\uFFFD\"}"},
 	{`{} x`, Options{TrailingText: true}, `{}`},
 	{`{} x`, Options{}, `line 1, column 4: more text follows the JSON value`},
 	{"[1,\n /* a */ 2]", Options{}, `line 2, column 2: invalid character '/' looking for beginning of value`},
@@ -56,10 +57,9 @@ func FuzzParse(f *testing.F) {
 		if err != nil {
 			return
 		}
-		// With more text after it, the value goes through json.Decoder and not through validTokens.
 		options.TrailingText = true
 		if decoded, err := Parse(text+"\n!", options); err != nil || decoded.String() != v.String() {
-			t.Errorf("%s is %s by json.Decoder, %v", v, decoded, err)
+			t.Errorf("%s is %s with more text after it, %v", v, decoded, err)
 		}
 		if again, err := Parse(v.String(), options); err != nil || again.String() != v.String() { // I2
 			t.Errorf("%s became %s, %v", v, again, err)

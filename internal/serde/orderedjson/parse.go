@@ -1,12 +1,12 @@
 package orderedjson
 
 import (
-	"cmp"
+	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io"
-	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -33,33 +33,31 @@ type Options struct {
 
 // Parse parses one value. Its error names a line and a column.
 func Parse(text string, options Options) (*Value, error) {
-	if json.Valid([]byte(text)) {
-		return parser{&validTokens{text: text}, options}.parse(text)
-	}
-	if options.Comments && strings.Contains(text, "/") {
+	// The patterns are slow, so a valid text skips them.
+	if options.Comments && strings.Contains(text, "/") && !json.Valid([]byte(text)) {
 		text = stringOrComment().ReplaceAllStringFunc(text, blankComment)
 	}
-	if options.NonFinite && (strings.Contains(text, "NaN") || strings.Contains(text, "Infinity")) {
+	if options.NonFinite && (strings.Contains(text, "NaN") || strings.Contains(text, "Infinity")) && !json.Valid([]byte(text)) {
 		text = stringOrNonFinite().ReplaceAllStringFunc(text, quoteNonFinite)
 	}
-	decoder := json.NewDecoder(strings.NewReader(text))
-	decoder.UseNumber()
-	return parser{decoder, options}.parse(text)
+	return parseStandard(text, options)
 }
 
-func (p parser) parse(text string) (*Value, error) {
-	v, err := p.value(1)
-	if errors.As(err, new(*json.SyntaxError)) { // Decode tells the place and the cause more exactly than Token
-		err = cmp.Or(json.NewDecoder(strings.NewReader(text)).Decode(new(json.RawMessage)), err)
-	}
-	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
-		return nil, fmt.Errorf("%s: %w", place(text[:max(syntax.Offset-1, 0)]), err)
-	}
+// parseStandard parses a text without comments, NaN and infinities.
+func parseStandard(text string, options Options) (*Value, error) {
+	tokens := jsontext.NewDecoder(bytes.NewBufferString(text), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+	v, err := parser{tokens, options}.value(1)
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return nil, fmt.Errorf("%s: the JSON ends too early", place(text))
 	}
-	rest := strings.TrimLeft(text[p.tokens.InputOffset():], " \t\r\n")
-	if err == nil && rest != "" && !p.options.TrailingText {
+	if errors.As(err, new(*jsontext.SyntacticError)) { // Decode tells the place and the cause more exactly than ReadToken
+		exact := json.NewDecoder(strings.NewReader(text)).Decode(new(json.RawMessage))
+		if syntax, ok := errors.AsType[*json.SyntaxError](exact); ok {
+			return nil, fmt.Errorf("%s: %w", place(text[:max(syntax.Offset-1, 0)]), syntax)
+		}
+	}
+	rest := strings.TrimLeft(text[tokens.InputOffset():], " \t\r\n")
+	if err == nil && rest != "" && !options.TrailingText {
 		err = errors.New("more text follows the JSON value")
 	}
 	if err != nil {
@@ -102,27 +100,27 @@ func place(prefix string) string {
 }
 
 type parser struct {
-	tokens  tokenizer
+	tokens  *jsontext.Decoder
 	options Options
 }
 
 func (p parser) value(depth int) (*Value, error) {
-	token, err := p.tokens.Token()
+	token, err := p.tokens.ReadToken()
 	if err != nil {
 		return nil, err
 	}
-	switch token := token.(type) {
-	case string:
-		return NewString(token), nil
-	case bool:
-		return &Value{kind: Bool, text: strconv.FormatBool(token)}, nil
-	case json.Number:
-		return parseNumber(string(token), p.options.Decimals)
-	case json.Delim:
+	switch token.Kind() {
+	case '"':
+		return NewString(token.String()), nil
+	case 't', 'f':
+		return &Value{kind: Bool, text: token.String()}, nil
+	case '0':
+		return parseNumber(token.String(), p.options.Decimals)
+	case '[', '{':
 		if depth > DepthMax { // keeps I3
 			return nil, fmt.Errorf("the JSON is nested more than %d levels deep", DepthMax)
 		}
-		if token == '[' {
+		if token.Kind() == '[' {
 			return p.array(depth)
 		}
 		return p.object(depth)
@@ -132,30 +130,31 @@ func (p parser) value(depth int) (*Value, error) {
 
 func (p parser) array(depth int) (*Value, error) {
 	array := NewArray()
-	for p.tokens.More() {
+	for p.tokens.PeekKind() != ']' {
 		item, err := p.value(depth + 1)
 		if err != nil {
 			return nil, err
 		}
 		array.items = append(array.items, item)
 	}
-	_, err := p.tokens.Token()
+	_, err := p.tokens.ReadToken()
 	return array, err
 }
 
 func (p parser) object(depth int) (*Value, error) {
 	object := NewObject()
-	for p.tokens.More() {
-		name, err := p.value(depth + 1) // the tokenizer allows only a string here
+	for p.tokens.PeekKind() != '}' {
+		token, err := p.tokens.ReadToken() // the decoder allows only a string here
 		if err != nil {
 			return nil, err
 		}
+		name := token.String() // the next read voids the token
 		member, err := p.value(depth + 1)
 		if err != nil {
 			return nil, err
 		}
-		object.Set(name.text, member)
+		object.Set(name, member)
 	}
-	_, err := p.tokens.Token()
+	_, err := p.tokens.ReadToken()
 	return object, err
 }
