@@ -69,7 +69,7 @@ func (t *AdminTarget) LikeTopic(ctx context.Context, name string) string {
 // before the default broker, because a node that is only a controller has no broker listener.
 func (t *AdminTarget) Get(ctx context.Context, path string, query url.Values) (body []byte, status int, err error) {
 	if t.conn.flags.Changed("admin-url") {
-		props, err := t.conn.fileProperties()
+		props, err := t.conn.file.resolved()
 		if err != nil {
 			return nil, 0, err
 		}
@@ -80,7 +80,7 @@ func (t *AdminTarget) Get(ctx context.Context, path string, query url.Values) (b
 		return nil, 0, err
 	}
 	var httpErr error
-	localAdminLogin := to.origin == *t.conn.file && to.props.Has("admin.username") && client.IsLoopbackAddress(to.props[bootstrapKey])
+	localAdminLogin := to.origin == t.conn.file.path && to.props.Has("admin.username") && client.IsLoopbackAddress(to.props[bootstrapKey])
 	hasOnlyKafkaLogin := to.props.IdentifiesClient() && !to.props.Has("admin.username") // which must not go to a guessed address
 	if (to.origin == "" && !hasOnlyKafkaLogin) || localAdminLogin {
 		if body, status, httpErr = to.props.GetAdminHTTP(ctx, t.conn.defaultAdmin, path, query); httpErr == nil {

@@ -70,12 +70,12 @@ func typedConnection(cmd *cobra.Command, args []string) (*Connection, error) {
 	if err := flags.Parse(append(parsed, args...)); err != nil {
 		return nil, err
 	}
-	if rest, ok := strings.CutPrefix(*conn.file, "~/"); ok { // the shell has not expanded it yet
+	if rest, ok := strings.CutPrefix(conn.file.path, "~/"); ok { // the shell has not expanded it yet
 		home, err := os.UserHomeDir()
 		if err != nil {
 			return nil, err
 		}
-		*conn.file = filepath.Join(home, rest)
+		conn.file.path = filepath.Join(home, rest)
 	}
 	return conn, nil
 }

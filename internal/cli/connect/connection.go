@@ -31,10 +31,11 @@ type Connection struct {
 	// ClientID, unless it is "", replaces the default of client.id.
 	ClientID string
 
-	flags                  *pflag.FlagSet
-	servers, file, profile *string
-	timeout                *time.Duration // nil if the command has no such flag, or its own
-	wait                   *time.Duration // the argument of WaitFor, if it was called
+	flags            *pflag.FlagSet
+	servers, profile *string
+	file             *propertiesFile
+	timeout          *time.Duration // nil if the command has no such flag, or its own
+	wait             *time.Duration // the argument of WaitFor, if it was called
 	// Where a node listens by default.
 	defaultServer, defaultAdmin string
 }
@@ -47,7 +48,7 @@ func Flags(flags *pflag.FlagSet) *Connection {
 
 		flags:   flags,
 		servers: flags.String("bootstrap-server", "", "`HOST:PORT` of any broker (default: $"+ServerVariable+", the profile, "+defaultServer+")"),
-		file:    flags.String("command-config", "", "client properties `FILE`, for TLS and a login"),
+		file:    propertiesFlag(flags, "command-config", "client properties `FILE`, for TLS and a login"),
 		profile: flags.String("profile", "", "use the saved connection `PROFILE`"),
 	}
 }
@@ -55,7 +56,7 @@ func Flags(flags *pflag.FlagSet) *Connection {
 // FromFile is the Connection of a command whose only flag is --command-config.
 func FromFile(path string) *Connection {
 	c := Flags(pflag.NewFlagSet("", pflag.ContinueOnError))
-	*c.file = path
+	c.file.path = path
 	return c
 }
 
@@ -95,28 +96,9 @@ func (c *Connection) check() error {
 	return nil
 }
 
-// fileProperties are the resolved properties of --command-config, if it is given.
-func (c *Connection) fileProperties() (client.Properties, error) {
-	if *c.file == "" {
-		return client.Properties{}, nil
-	}
-	return readProperties("--command-config", *c.file)
-}
-
-func readProperties(flag, path string) (client.Properties, error) {
-	props, err := client.ReadProperties(path)
-	if err == nil {
-		props, err = props.Resolved()
-	}
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", flag, err)
-	}
-	return props, nil
-}
-
 func (c *Connection) target() (t target, err error) {
 	if err = c.check(); err == nil {
-		t.props, err = c.fileProperties()
+		t.props, err = c.file.resolved()
 	}
 	if err != nil {
 		return target{}, err
@@ -127,7 +109,7 @@ func (c *Connection) target() (t target, err error) {
 		servers, t.origin = *c.servers, "--bootstrap-server"
 	case *c.profile != "": // the address comes from the profile, below
 	case t.props[bootstrapKey] != "":
-		servers, t.origin = t.props[bootstrapKey], *c.file
+		servers, t.origin = t.props[bootstrapKey], c.file.path
 	case os.Getenv(ServerVariable) != "":
 		servers, t.origin = os.Getenv(ServerVariable), ServerVariable
 	}
@@ -144,7 +126,7 @@ func (c *Connection) target() (t target, err error) {
 		if servers == "" {
 			servers, t.origin = own, "profile "+name
 		}
-		if *c.file == "" {
+		if c.file.path == "" {
 			if t.props, err = saved.Resolved(); err != nil {
 				return target{}, fmt.Errorf("profile %s: %w", name, err)
 			}
@@ -152,7 +134,7 @@ func (c *Connection) target() (t target, err error) {
 	case *c.profile != "":
 		return target{}, fmt.Errorf("profile %s is for %s, and its credentials are not sent to %s: "+
 			"leave out --profile or --bootstrap-server", name, own, servers)
-	case *c.file == "":
+	case c.file.path == "":
 		t.skipped = name
 	}
 	t.props[bootstrapKey] = cmp.Or(servers, c.defaultServer)

@@ -13,9 +13,10 @@ import (
 
 // A Second is how a command finds a second cluster. Neither the environment nor the profile in use applies to it.
 type Second struct {
-	flags         *pflag.FlagSet
-	flag          string
-	cluster, file *string
+	flags   *pflag.FlagSet
+	flag    string
+	cluster *string
+	file    *propertiesFile
 }
 
 // SourceFlags defines --from and --from-config.
@@ -32,7 +33,7 @@ func secondFlags(flags *pflag.FlagSet, flag, role, usage string) *Second {
 	return &Second{
 		flags: flags, flag: flag,
 		cluster: flags.String(flag, "", usage+": HOST:PORT of any broker, or the name of a profile"),
-		file:    flags.String(flag+"-config", "", "client properties `FILE` for the "+role+", for TLS and a login"),
+		file:    propertiesFlag(flags, flag+"-config", "client properties `FILE` for the "+role+", for TLS and a login"),
 	}
 }
 
@@ -65,8 +66,8 @@ func (s *Second) target() (t target, err error) {
 		}
 		servers = t.props[bootstrapKey]
 	}
-	if *s.file != "" {
-		if t.props, err = readProperties(t.fileFlag, *s.file); err != nil {
+	if s.file.path != "" {
+		if t.props, err = s.file.resolved(); err != nil {
 			return t, err
 		}
 	}
