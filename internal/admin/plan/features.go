@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/quire-log/quire/internal/admin/declared"
 	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/schemaregistry"
@@ -54,6 +56,27 @@ func (p *planner) mirroredTopics(ctx context.Context) (map[string]private.Backup
 	}
 	defer closePool()
 	return (&transfer.Cluster{Direct: direct}).Describe(ctx, transfer.AnyAddress)
+}
+
+// noteEndedChecks names the topics that stop refusing records, which a file does by merely omitting a config.
+func (p *planner) noteEndedChecks(context.Context) error {
+	for _, c := range p.Changes {
+		if c.Kind == declared.TopicKind && !p.want.Partial && slices.ContainsFunc(c.Values, endsCheck) {
+			c.causef("Topic %s will accept records that its schema validation refuses now.", c.Name)
+		}
+	}
+	return nil
+}
+
+func endsCheck(v Value) bool {
+	refuses := func(value *string) bool {
+		text := *cmp.Or(value, &v.Default)
+		if slices.Contains(config.DataValidationKeys, v.Key) {
+			return strings.EqualFold(text, config.RefuseData)
+		}
+		return strings.HasSuffix(v.Key, ".schema.validation") && metadata.IsTrue(text)
+	}
+	return refuses(v.Old) && !refuses(v.New)
 }
 
 // noteDemands names the topics that begin to validate records by a subject which is neither declared nor registered.

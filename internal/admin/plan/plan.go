@@ -161,7 +161,8 @@ func (p *planner) make(ctx context.Context) (*Plan, error) {
 		p.compareSettings, p.compareTopics, p.compareSchemas, p.compareUsers, p.compareQuotas, p.compareGroups,
 	}
 	if !p.onlyCompares {
-		comparisons = append(comparisons, p.checkStandby, p.validate, p.checkAccess, p.noteDemands, p.noteSilent, p.identify)
+		comparisons = append(comparisons,
+			p.checkStandby, p.validate, p.checkAccess, p.noteDemands, p.noteEndedChecks, p.noteSilent, p.identify)
 	}
 	for _, compare := range comparisons {
 		if err := compare(ctx); err != nil {

@@ -60,6 +60,23 @@ func TestAPlanCountsWhatItDeletes(t *testing.T) {
 	}
 }
 
+func TestAPlanSaysThatValidationEnds(t *testing.T) {
+	t.Parallel()
+	s := start(t, 1).as("admin")
+	const ids, data = "confluent.value.schema.validation: true", "schema.value.data.validation: refuse"
+	s.apply(t, "topics: {a: {configs: {"+ids+", "+data+"}}, b: {}}")
+	const ends = "will accept records that its schema validation refuses now"
+	for text, want := range map[string]string{
+		"topics: {a: {}}":                       ends,
+		"topics: {a: {configs: {" + ids + "}}}": ends,
+		"topics: {a: {configs: {" + ids + ", schema.value.data.validation: count}}}": ends,
+		"topics: {a: {retention: 30d, configs: {" + ids + ", " + data + "}}}":        "not " + ends,
+		"topics: {b: {configs: {" + ids + ", " + data + "}}}":                        "not " + ends,
+	} {
+		s.expect(t, text, want)
+	}
+}
+
 func TestNoDeletionHidesFromAPlan(t *testing.T) {
 	t.Parallel()
 	c := start(t, 2, quiretest.WithUser("team", "team"))
