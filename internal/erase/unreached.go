@@ -14,7 +14,7 @@ import (
 // unreached names the copies of a topic that the metadata knows of, and that no broker can erase from.
 func unreached(img *metadata.Image, topicID kmeta.UUID) (all []string) {
 	if last, exists := img.LastBackup(); exists {
-		const text = "The backups up to %s. The records leave their store when the backups from before the erasure are pruned."
+		const text = "Any backup from before the erasure, until it is pruned. The latest backup is from %s."
 		all = append(all, fmt.Sprintf(text, last.UTC().Format(time.RFC3339)))
 	}
 	m := img.Mirror(img.TopicByID(topicID))

@@ -58,7 +58,7 @@ func TestTheBackupsOfTheClusterAreNamed(t *testing.T) {
 	defer pool.Close()
 	store := must.Get(backup.Open("file://" + t.TempDir()))
 	must.Get(backup.Create(s.ctx, transfer.NewCluster(pool, s.Addrs()), store, backup.CreateOptions{}))
-	s.run("--topic t --key alice --yes", "", 0, "Copies of topic t that are out of reach: The backups up to 20")
+	s.run("--topic t --key alice --yes", "", 0, "Copies of topic t that are out of reach: Any backup from before the erasure")
 }
 
 func TestTheStandbyOfTheClusterIsNamed(t *testing.T) {
