@@ -48,18 +48,21 @@ var typedSamples = []struct {
 	schema, payload string
 	want, loss      string
 }{
-	{sr.TypeAvro, `{"type":"record","name":"R","fields":[{"name":"u","type":["null","long","string"]},{"name":"next","type":["null","R"]}]}`,
+	{sr.TypeAvro, `{"type":"record","name":"R","fields":[{"name":"u","type":["null","long","string"]},
+		{"name":"next","type":["null","R"]}]}`,
 		"\x04\x02a\x02\x00\x00", `(u=(long=null string='a') next='{"u":null,"next":null}')`, ""},
 	{sr.TypeAvro, `{"type":"array","items":{"type":"bytes","logicalType":"decimal","precision":3,"scale":2}}`,
 		"\x04\x04\xfc\x19\x04\x03\xe8\x00", "(-999e-2 null)", "is null"},
-	{sr.TypeAvro, `{"type":"map","values":{"type":"long","logicalType":"timestamp-nanos"}}`, "\x02\x02k\x01\x00", "('k' (=-1 nanos=999))", ""},
+	{sr.TypeAvro, `{"type":"map","values":{"type":"long","logicalType":"timestamp-nanos"}}`,
+		"\x02\x02k\x01\x00", "('k' (=-1 nanos=999))", ""},
 	{sr.TypeAvro, `{"type":"long","logicalType":"timestamp-millis"}`, "\xfe\xff\xff\xff\xff\xff\xff\xff\xff\x01", "null", "is null"},
 	{sr.TypeAvro, `{"type":"int","logicalType":"date"}`, "\x03", "-2", ""},
 	{sr.TypeProtobuf, `syntax = "proto3"; import "google/protobuf/timestamp.proto"; import "confluent/type/decimal.proto";
 		message M { uint64 n = 1; optional string s = 2; google.protobuf.Timestamp at = 3; confluent.type.Decimal d = 4; M m = 5; }`,
 		"\x00\x08\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01\x1a\x05\x08\x01\x10\xe9\x07\x22\x05\x0a\x01\x7b\x18\x02",
 		"(n=18446744073709551615e-0 s=null at=(=1000001 nanos=1) d='1.23' m=null)", ""},
-	{sr.TypeProtobuf, `syntax = "proto3"; message M { map<int32, bool> m = 1; }`, "\x00\x0a\x04\x08\x07\x10\x01\x10\x01", "(m=(7 1))", "declare"},
+	{sr.TypeProtobuf, `syntax = "proto3"; message M { map<int32, bool> m = 1; }`,
+		"\x00\x0a\x04\x08\x07\x10\x01\x10\x01", "(m=(7 1))", "declare"},
 	{sr.TypeJSON, `{"properties":{"n":{"type":"integer"},"p":{"type":"number","multipleOf":0.01},"any":{},"self":{"$ref":"#"}}}`,
 		`{"x":[1],"p":19.9,"n":9007199254740993,"any":"a","self":{"n":1}}`,
 		`(n=9007199254740993 p=1990e-2 any='"a"' self='{"n":1}' _other='{"x":[1]}')`, ""},

@@ -37,7 +37,8 @@ type Announcement struct {
 // HasApplied reports whether the table has applied one of its topic's erase requests, whose ids are in the order of their times.
 func (a Announcement) HasApplied(id string, all []string) bool {
 	later := all[slices.Index(all, id)+1:]
-	isOlder := len(a.Erased) == announcedMax && !slices.ContainsFunc(all[:len(all)-len(later)], a.lists) && slices.ContainsFunc(later, a.lists)
+	upToIt := all[:len(all)-len(later)]
+	isOlder := len(a.Erased) == announcedMax && !slices.ContainsFunc(upToIt, a.lists) && slices.ContainsFunc(later, a.lists)
 	return a.lists(id) || isOlder
 }
 

@@ -48,7 +48,8 @@ func (c *cluster) nameTables(ctx context.Context, reports []*eraseclient.Report,
 	behind, err := c.tablesBehind(ctx, reports, all)
 	for i, r := range reports {
 		for _, table := range behind[i] {
-			r.Unreached = append(r.Unreached, fmt.Sprintf("Its table in %s, until quire table run has applied the request.", table.Location))
+			const text = "Its table in %s, until quire table run has applied the request."
+			r.Unreached = append(r.Unreached, fmt.Sprintf(text, table.Location))
 		}
 		if err != nil {
 			r.Unreached = append(r.Unreached, fmt.Sprintf("Any table of it. The search for tables has failed: %v.", err))

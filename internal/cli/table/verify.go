@@ -12,9 +12,9 @@ import (
 	"github.com/quire-log/quire/internal/transfer"
 )
 
-const verifyAbout = `Reads all of each table, and checks its checksums. It compares the offset, the timestamp and the key of each row with the topic,
-as far as the topic still has the records. It exits with 1 if a record has no row or two, a row has no committed record or an erased key,
-a file is damaged, or the table is stopped. It changes nothing, and may run beside quire table run.`
+const verifyAbout = `Reads all of each table, and checks its checksums. It compares the offset, the timestamp and the key of each row
+with the topic, as far as the topic still has the records. It exits with 1 if a record has no row or two, a row has no committed record
+or an erased key, a file is damaged, or the table is stopped. It changes nothing, and may run beside quire table run.`
 
 func verify(env command.Env) *cobra.Command {
 	c := newCommand(env, &cobra.Command{

@@ -28,7 +28,7 @@ var compression = &zstd.Codec{Level: zstd.SpeedFastest}
 type Writer struct {
 	*Layout
 	out     temporaryFile
-	parquet *parquet.Writer
+	parquet *parquet.GenericWriter[any]
 
 	chunk  [][]parquet.Value // by leaf
 	text   []byte            // of the chunk's values
@@ -60,7 +60,7 @@ func NewWriter(l *Layout) (*Writer, error) {
 	}
 	w := &Writer{Layout: l, chunk: make([][]parquet.Value, l.LeafCount), bounds: map[int][2]int64{}}
 	w.out = temporaryFile{file: file, hasName: os.Remove(file.Name()) != nil} // keeps I3
-	w.parquet = parquet.NewWriter(&w.out, l.schema, parquet.Compression(compression), parquet.DataPageVersion(1),
+	w.parquet = parquet.NewGenericWriter[any](&w.out, l.schema, parquet.Compression(compression), parquet.DataPageVersion(1),
 		parquet.PageBufferSize(pageBytes), parquet.DataPageStatistics(false), parquet.SkipPageBounds("_raw"))
 	return w, nil
 }

@@ -111,7 +111,8 @@ func (e manifestEntry) file(location string) (File, error) {
 
 func encodeAvro[T any](schema *avro.Schema, header map[string][]byte, items []T) ([]byte, error) {
 	var out bytes.Buffer
-	w, err := ocf.NewWriter(&out, schema, ocf.WithMetadata(header), ocf.WithCodec(ocf.DeflateCodec(flate.BestSpeed))) // which every reader has
+	codec := ocf.DeflateCodec(flate.BestSpeed) // which every reader has
+	w, err := ocf.NewWriter(&out, schema, ocf.WithMetadata(header), ocf.WithCodec(codec))
 	if err != nil {
 		return nil, err
 	}

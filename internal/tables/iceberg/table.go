@@ -65,7 +65,8 @@ func Load(ctx context.Context, store objectstore.Atomic, dir string) (*Table, er
 			dir, versionKey(t.version))
 	}
 	if here := store.Location() + "/" + dir; here != t.meta.Location {
-		return nil, fmt.Errorf("the table was created at %s, by which its metadata names its files: move it back from %s", t.meta.Location, here)
+		return nil, fmt.Errorf("the table was created at %s, by which its metadata names its files: move it back from %s",
+			t.meta.Location, here)
 	}
 	return t, t.loadManifests(ctx, objects)
 }

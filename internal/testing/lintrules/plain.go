@@ -12,10 +12,13 @@ func firstOfErrors(m dsl.Matcher) {
 
 // A condition may declare what it tests, and may assign the results of a call whose error it tests.
 func sideEffectInCondition(m dsl.Matcher) {
+	const advice = `the condition hides a side effect: give it a statement of its own`
+	m.Match(`$*_ = $*_`, `$_ += $_`, `$_ -= $_`, `$_ *= $_`, `$_ |= $_`, `$_++`, `$_--`).
+		Where((m["$$"].Node.Parent().Is(`IfStmt`) || m["$$"].Node.Parent().Is(`SwitchStmt`)) &&
+			!m["$$"].Text.Matches(`^[^=]*\b(err|\w+Err) = `)).
+		Report(advice)
 	m.Match(
-		`if $init; $_ { $*_ }`, `if $init; $_ { $*_ } else $_`,
-		`switch $init; $_ { $*_ }`, `switch $init; { $*_ }`,
-	).
-		Where(!m["init"].Text.Matches(`^[\w, ]+ := `) && !m["init"].Text.Matches(`^[^=]*\b(err|\w+Err) = `)).
-		Report(`the condition hides a side effect: give it a statement of its own`)
+		`if $_($*_); $_ { $*_ }`, `if $_($*_); $_ { $*_ } else { $*_ }`,
+		`switch $_($*_); $_ { $*_ }`, `switch $_($*_); { $*_ }`,
+	).Report(advice)
 }
