@@ -8,6 +8,7 @@ import (
 	"io"
 	"log/slog"
 	"maps"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -20,14 +21,14 @@ import (
 const startTimeout = 2 * time.Minute
 
 // Node starts a node on a free port, and kills it at the end of the test if it still runs.
-// Its files are in memory, unless the settings have log.dirs.
+// Its files are in memory, unless log.dirs is an absolute path.
 func Node(t testing.TB, log io.Writer, settings map[string]string) (*node.Node, error) {
 	o := node.Options{
 		Log:        logger(log),
 		Properties: map[string]string{"listeners": "PLAINTEXT://127.0.0.1:0", "admin.listener": "", "disk.reserve.bytes": "0"},
 	}
 	maps.Copy(o.Properties, settings)
-	if settings["log.dirs"] == "" {
+	if !filepath.IsAbs(settings["log.dirs"]) {
 		o.FS = vfs.NewMem()
 	}
 	ctx, cancel := context.WithTimeout(guardtest.Context(t), startTimeout)
