@@ -48,7 +48,8 @@ func TestRequestsCountForAnIdleFollowerOnlyUntilItsEnd(t *testing.T) {
 	if must.Succeed(t, p.RecordFetch(fetch)); len(set.Ended()) != 1 {
 		t.Error("after a fetch of another session, the partition is still idle, but its requests do not count")
 	}
-	if put(); set.Add(p, p.changes(), 2, nil) != nil {
+	put()
+	if set.Add(p, p.changes(), 2, nil) != nil {
 		t.Error("a follower that lacks records is idle")
 	}
 }
@@ -114,7 +115,8 @@ func TestASettledPartitionIsCheckedAgainAfterAChange(t *testing.T) {
 		must.Succeed(t, err)
 		now := time.Now()
 		must.Succeed(t, p.RecordFetch(FollowerFetch{BrokerID: 2, BrokerEpoch: -1, Offset: 1, Time: now}))
-		if c.m.checkPartitions(now); p.settled != p.changes() {
+		c.m.checkPartitions(now)
+		if p.settled != p.changes() {
 			t.Fatal("a partition whose follower has all records is not settled")
 		}
 		must.Succeed(t, change(p))

@@ -102,7 +102,10 @@ func Visit(
 			break
 		}
 		if err == nil {
-			err = cmp.Or(e.Check(), reader.ResetEntry(e, bytesMax))
+			err = e.Check()
+		}
+		if err == nil {
+			err = reader.ResetEntry(e, bytesMax)
 		}
 		if err == nil {
 			if err := visitBatch(&reader, e, transactions.outcome(e), s, visit); err != nil {
