@@ -68,11 +68,11 @@ func (r *reading) fetch(offset int64, served bool, now time.Duration) {
 // restartMax is longer than supervisors wait before they restart a process that keeps crashing.
 const restartMax = 15 * time.Minute
 
-// succeed makes a new reading a repeat of a closed one that began at the same offset.
+// succeed makes a reading a repeat of a closed one that began at the same offset.
 func (r *reading) succeed(old *reading) {
 	gotRecords := old.served || old.last > old.from
 	if gotRecords && r.firstFromAt-old.lastFromAt < restartMax {
-		r.repeats, r.restarted, r.firstFromAt = old.repeats+1, true, old.firstFromAt
+		r.repeats, r.restarted, r.firstFromAt = r.repeats+old.repeats+1, true, old.firstFromAt
 	}
 }
 

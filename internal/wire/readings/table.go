@@ -49,7 +49,11 @@ type start struct {
 type closedReading struct {
 	*reading
 	client Client
+	at     time.Duration
 }
+
+// overlapMax is longer than a fetch waits for records, after which the broker notices that its connection has ended.
+const overlapMax = 10 * time.Second
 
 // NewTable returns an empty table.
 func NewTable(capacity int) *Table {
@@ -133,6 +137,19 @@ func (t *Table) begin(c *Conn, f Fetch, now time.Duration) *reading {
 	return r
 }
 
+// succeedLate joins a reading to a predecessor whose end was noticed only after it had begun. Both locks are held.
+func (t *Table) succeedLate(c *Conn, p Partition, r *reading) {
+	key := c.startAt(p, r.from)
+	old, found := t.closed[key]
+	if !found || r.restarted || old.firstFromAt > r.firstFromAt {
+		return
+	}
+	if overlap := old.at - r.firstFromAt; overlap >= 0 && overlap <= overlapMax {
+		r.succeed(old.reading)
+		delete(t.closed, key)
+	}
+}
+
 // close keeps the readings of a connection that has ended: its consumer may restart, or may have paused until it was closed as idle.
 func (t *Table) close(id uint64, c *Conn) {
 	t.mu.Lock()
@@ -140,8 +157,9 @@ func (t *Table) close(id uint64, c *Conn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for p, r := range c.readings {
+		t.succeedLate(c, p, r)
 		t.makeRoom()
-		t.closed[c.startAt(p, r.from)] = closedReading{new(*r), c.client}
+		t.closed[c.startAt(p, r.from)] = closedReading{new(*r), c.client, time.Since(t.began)}
 	}
 	t.open.Add(-int64(len(c.readings)))
 	c.readings = nil
@@ -182,6 +200,9 @@ func (t *Table) Of(wanted map[Partition]bool, limit int) (found map[Partition][]
 		c.mu.Lock()
 		complete = complete && !c.lacks
 		for p, r := range c.readings {
+			if wanted[p] {
+				t.succeedLate(c, p, r)
+			}
 			add(p, r, c.client, false)
 		}
 		c.mu.Unlock()

@@ -53,6 +53,35 @@ func TestARestartAtTheSameOffsetIsARepeat(t *testing.T) {
 	})
 }
 
+// A client that drops its connection to seek can fetch on the next one before the broker notices.
+func TestARestartMayOvertakeTheEndOfItsPredecessor(t *testing.T) {
+	for _, tc := range []struct {
+		overlap  time.Duration
+		restarts bool // once more before anybody asks
+		repeats  int
+	}{{0, false, 1}, {time.Second, false, 1}, {time.Second, true, 2}, {time.Minute, false, 0}, {time.Minute, true, 1}} {
+		synctest.Test(t, func(t *testing.T) {
+			table := NewTable(10)
+			live := func(id uint64) (disconnect func()) {
+				time.Sleep(time.Minute)
+				c, disconnect := connect(t, table, id, "app")
+				c.Note(Fetch{Offset: 5, Served: true}, time.Now())
+				return disconnect
+			}
+			endFirst, endSecond := live(1), live(2)
+			time.Sleep(tc.overlap)
+			endFirst()
+			if tc.restarts {
+				endSecond()
+				live(3)
+			}
+			if found, _ := table.Of(first, 10); found[Partition{}][0].Repeats != tc.repeats {
+				t.Errorf("%+v: %+v", tc, found)
+			}
+		})
+	}
+}
+
 func TestAThrottledConsumerCountsAsFetching(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		table := NewTable(10)
