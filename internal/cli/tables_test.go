@@ -3,8 +3,10 @@ package cli_test
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -92,6 +94,24 @@ func TestANewTableNeedsAChoice(t *testing.T) {
 	a.write("--topics .* --keep forever", 0, "/t: added 0 rows...t2: added 0 rows")
 	a.run("table status "+a.dir, 0, "t 1 1 ...forever...\nt2 0 0...Topic t2 is compacted...QUALIFY")
 	a.run("table verify "+a.dir, 0, "Table t is intact: 1 row, of which the topic still has 1.")
+}
+
+func TestADryRunChangesNoTable(t *testing.T) {
+	a := newAnalyst(t)
+	a.produce("ann")
+	a.write("--dry-run", 2, "--keep 30d or --keep forever")
+	a.write("--keep 1d --dry-run", 0, "Would create table "+a.dir+"/t.")
+	if _, err := os.Stat(a.dir); !errors.Is(err, fs.ErrNotExist) {
+		t.Fatalf("the directory: %v", err)
+	}
+	a.write("--keep 1d", 0, "added 1 row.")
+	a.produce("bob")
+	a.write("--raw --dry-run", 2, "--raw")
+	must.Eventually(t, "the row is older than a second", func() bool {
+		return strings.Contains(a.run("table run "+a.dir+" --topics t --keep 1s --dry-run", 0, "Would add"), "Would remove 1 row of table t.")
+	})
+	a.has("of ann", "of bob")
+	a.run("table status "+a.dir, 0, "1d")
 }
 
 func TestAGapStopsOnlyItsTable(t *testing.T) {

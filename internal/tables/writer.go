@@ -76,6 +76,43 @@ type Writer struct {
 
 // Start finds the topics and their tables. It changes no table, and fails if the options do not go with one.
 func Start(ctx context.Context, o Options) (*Writer, error) {
+	w, err := find(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	if err := w.checkTables(ctx); err != nil {
+		return nil, err
+	}
+	return w, iceberg.CheckStore(ctx, o.Store)
+}
+
+// A Change is what a Writer would do to a table, beside adding the topic's new records.
+type Change struct {
+	Topic   string
+	Creates bool
+	Removes string // the rows that a shorter Keep removes, in words
+}
+
+// Preview fails where Start would, or where a table cannot be loaded. It writes nothing.
+func Preview(ctx context.Context, o Options) (changes []Change, _ error) {
+	w, err := find(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range w.tables {
+		if err := t.load(ctx); err != nil && !errors.Is(err, iceberg.ErrNoTable) {
+			return nil, fmt.Errorf("table %s: %w", t.name, err)
+		}
+		t.isConfirmed = true
+		if err := t.checkOptions(); err != nil {
+			return nil, err
+		}
+		changes = append(changes, Change{Topic: t.name, Creates: t.stored == nil, Removes: t.shortening()})
+	}
+	return changes, nil
+}
+
+func find(ctx context.Context, o Options) (*Writer, error) {
 	w := &Writer{o: o, slots: make(chan struct{}, passesMax), progress: map[string]Progress{}}
 	var names []string
 	err := o.Cluster.Retry(ctx, nil, func() (err error) {
@@ -93,10 +130,7 @@ func Start(ctx context.Context, o Options) (*Writer, error) {
 		return nil, NeedsKeep(o.Store)
 	}
 	w.tables = w.addNew(slices.Concat(names, slices.DeleteFunc(stored, func(name string) bool { return !o.Chooses(name) })))
-	if err := w.checkTables(ctx); err != nil {
-		return nil, err
-	}
-	return w, iceberg.CheckStore(ctx, o.Store)
+	return w, nil
 }
 
 // List returns the names of a store's tables, in order.

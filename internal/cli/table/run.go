@@ -44,7 +44,7 @@ type runCommand struct {
 	options     tables.Options
 	registryURL *string
 	metrics     *scrape.Flags
-	yes         *bool
+	yes, dryRun *bool
 }
 
 func run(env command.Env) *cobra.Command {
@@ -66,6 +66,7 @@ func run(env command.Env) *cobra.Command {
 	flags.BoolVar(&o.Content.Raw, "raw", false, "store each value in one column, without decoding it")
 	flags.StringSliceVar(&o.Continue, "continue", nil, "let the stopped table of `TOPIC` go on, as its message offers")
 	c.registryURL, c.metrics, c.yes = connect.RegistryFlag(flags), scrape.Define(flags, "cluster"), command.YesFlag(c.Command)
+	c.dryRun = command.DryRunFlag(c.Command)
 	c.RunE = func(_ *cobra.Command, args []string) error {
 		if err := c.open(args[0]); err != nil {
 			return err
@@ -120,6 +121,9 @@ func (c *runCommand) run(ctx context.Context, a *client.Admin, cluster *transfer
 	o := c.options
 	o.Store, o.Cluster, o.Chooses, o.Now = c.store, cluster, c.chooses, time.Now
 	o.Confirm = func(question string) error { return command.Confirm(ctx, c.env, question, *c.yes) }
+	if *c.dryRun {
+		return c.preview(ctx, o)
+	}
 	registry, err := openRegistry(a, *c.registryURL)
 	if err != nil {
 		return err
@@ -132,12 +136,14 @@ func (c *runCommand) run(ctx context.Context, a *client.Admin, cluster *transfer
 		}
 	}
 	w, err := tables.Start(ctx, o)
-	if errors.As(err, new(*tables.OptionError)) {
-		return command.Usagef("%v", err)
-	} else if err != nil {
-		return err
+	if err != nil {
+		return blameOptions(err)
 	}
-	if err := c.checkTopics(w); err != nil {
+	var chosen []string
+	for _, p := range w.Progress() {
+		chosen = append(chosen, p.Topic)
+	}
+	if err := c.checkTopics(chosen); err != nil {
 		return err
 	}
 	stop, err := c.metrics.Serve(c.env, collector{w, time.Now()})
@@ -153,12 +159,15 @@ func (c *runCommand) run(ctx context.Context, a *client.Admin, cluster *transfer
 	return nil
 }
 
-// checkTopics fails for a pattern that matches neither a topic nor a table, unless the command can wait for one.
-func (c *runCommand) checkTopics(w *tables.Writer) error {
-	var chosen []string
-	for _, p := range w.Progress() {
-		chosen = append(chosen, p.Topic)
+func blameOptions(err error) error {
+	if errors.As(err, new(*tables.OptionError)) {
+		return command.Usagef("%v", err)
 	}
+	return err
+}
+
+// checkTopics fails for a pattern that matches neither a topic nor a table, unless the command can wait for one.
+func (c *runCommand) checkTopics(chosen []string) error {
 	err := c.checkPatterns(chosen, "topic that you may describe")
 	if err != nil && !c.options.Once {
 		fmt.Fprintf(c.env.Stderr, "Warning: %v yet.\n", err)
