@@ -57,6 +57,9 @@ func (r *run) fillCards() {
 		}
 		r.Confirm(waits > 1000, fmt.Sprint("packets waited for the busiest card only ", waits, " times"))
 	})
+	// The backlog was written at several times the cards' rate. While the judge of fitness still compares with that time,
+	// it sees a node whose card has become slow, which is a fault.
+	r.hold(3 * time.Second)
 	r.startReplays("full-cards", 1, time.Hour)
 	r.startLoad("busy-producer", 1, time.Second, func(ctx context.Context) error { return r.produceBulk(ctx, backlog, 1, 1<<20) })
 }
