@@ -268,7 +268,7 @@ func (op *loader) listDir() error {
 			op.files.snapshots = append(op.files.snapshots, base)
 		case suffix == logfile.LogSuffix+logfile.OverlappingSuffix:
 			op.overlapping = append(op.overlapping, base)
-		case suffix == logfile.WindowSuffix:
+		case suffix == logfile.WindowSuffix, suffix == logfile.EarlierWindowSuffix:
 			op.files.windows = append(op.files.windows, base)
 		case suffix == logfile.IndexSuffix, suffix == logfile.TimeIndexSuffix, suffix == logfile.TxnIndexSuffix:
 			indexes = append(indexes, indexFile{base, name})

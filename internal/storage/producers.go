@@ -91,7 +91,7 @@ func (l *Log) expiryCutoff() int64 {
 // syncSnapshots fsyncs the producer snapshots at the offsets, and their windows. Either may be missing.
 func (l *Log) syncSnapshots(offsets []Offset) error {
 	for _, o := range offsets {
-		for _, suffix := range []string{logfile.SnapshotSuffix, logfile.WindowSuffix} {
+		for _, suffix := range []string{logfile.SnapshotSuffix, logfile.WindowSuffix, logfile.EarlierWindowSuffix} {
 			if err := logfile.Sync(l.dir.FS, l.dir.Path(logfile.Name(o, suffix))); err != nil && !logfile.NeedsRebuild(err) {
 				return err
 			}

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"errors"
+	"io/fs"
 	"os"
 	"testing"
 
@@ -34,6 +35,39 @@ func TestTheWindowsOfEarlierLeadersSurviveARestart(t *testing.T) {
 			}
 		}
 		must.Succeed(t, l.Close())
+	}
+}
+
+// A node that goes back to 0.8.0 reads only version 1 of the .window file, with up to five batches for each producer.
+func TestTheWindowFileIsThatOfTheLastRelease(t *testing.T) {
+	fsys := vfs.NewMem()
+	o := testOptions(fsys, testConfig())
+	l := must.Get(OpenLog(o))
+	const batches = 12
+	for sequence := range int32(batches) {
+		must.Get(l.Append(txnBatch(t, 7, 0, sequence), AppendOptions{LeaderEpoch: Epoch(sequence / 6)}))
+	}
+	must.Succeed(t, l.Close())
+	const header, entry, batch = 10, 11, 24
+	content := must.Get(vfs.ReadFile(fsys, o.Dir+"/"+logfile.Name(batches, logfile.WindowSuffix)))
+	if content[1] != 1 || len(content) != header+entry+5*batch {
+		t.Fatalf("the file is %x", content)
+	}
+
+	earlier := o.Dir + "/" + logfile.Name(batches, logfile.EarlierWindowSuffix)
+	must.Succeed(t, fsys.Rename(earlier, o.Dir+"/"+logfile.Name(3, logfile.EarlierWindowSuffix))) // 0.8.0 leaves old ones behind
+	o.Clean = true
+	l = must.Get(OpenLog(o))
+	for sequence := range int32(batches) {
+		a, err := l.Append(txnBatch(t, 7, 0, sequence), AppendOptions{LeaderEpoch: 2})
+		if known := err == nil && a.Duplicate; known != (sequence >= batches-5) {
+			t.Errorf("the retry of sequence %d gives %+v, %v", sequence, a, err)
+		}
+	}
+	must.Get(l.Append(txnBatch(t, 7, 0, batches), AppendOptions{LeaderEpoch: 2}))
+	must.Succeed(t, l.Close())
+	if _, err := fsys.Stat(o.Dir + "/" + logfile.Name(3, logfile.EarlierWindowSuffix)); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("the file without a snapshot: %v", err)
 	}
 }
 

@@ -14,6 +14,8 @@ const (
 	TxnIndexSuffix  = ".txnindex"
 	SnapshotSuffix  = ".snapshot"
 	WindowSuffix    = ".window" // Kafka ignores it
+	// EarlierWindowSuffix is that of the windows of earlier leader epochs. Quire 0.8.0 ignores it too.
+	EarlierWindowSuffix = ".earlier" + WindowSuffix
 
 	DeletedSuffix = ".deleted" // waits to be unlinked
 	CleanedSuffix = ".cleaned" // incomplete compaction output

@@ -28,7 +28,7 @@ type State struct {
 
 // New returns an empty State for a log whose directory has .snapshot and .window files at these offsets, ascending.
 func New(dir *logfile.Dir, snapshots, windows []Offset) *State {
-	return &State{dir: dir, snapshots: snapshots, windows: windows}
+	return &State{dir: dir, snapshots: snapshots, windows: slices.Compact(windows)}
 }
 
 // Apply records a batch that is in the log, without checks. Only a control batch must be whole; the header of any other

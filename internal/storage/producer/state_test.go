@@ -48,7 +48,7 @@ func TestSnapshotBytes(t *testing.T) {
 }
 
 func TestWindowBytes(t *testing.T) {
-	b := appendWindow(nil, []producerWindow{{4000, 3, []sentBatch{{147, 1767225600010, 8, 2, 6}, {150, 1767225600020, 11, 2, 6}}}})
+	b := appendWindow(nil, 2, []producerWindow{{4000, 3, []sentBatch{{147, 1767225600010, 8, 2, 6}, {150, 1767225600020, 11, 2, 6}}}})
 	got, want := hex.EncodeToString(b), "0002"+"CRC"+"00000001"+"0000000000000fa0"+"0003"+"02"+
 		"00000008"+"0000000000000093"+"00000002"+"0000019b76daa80a"+"00000006"+
 		"0000000b"+"0000000000000096"+"00000002"+"0000019b76daa814"+"00000006"
@@ -65,7 +65,7 @@ func TestWindowBytes(t *testing.T) {
 	}
 }
 
-func TestAWindowOfVersion1IsRead(t *testing.T) {
+func TestWindowBytesOfVersion1(t *testing.T) {
 	b, err := hex.DecodeString("0001" + "00000000" + "00000001" + "0000000000000fa0" + "0003" + "02" +
 		"00000008" + "0000000000000093" + "00000002" + "0000000000000007" +
 		"0000000b" + "0000000000000096" + "00000002" + "0000000000000009")
@@ -76,6 +76,9 @@ func TestAWindowOfVersion1IsRead(t *testing.T) {
 	want := []producerWindow{{4000, 3, []sentBatch{{147, 7, 8, 2, -1}, {150, 9, 11, 2, -1}}}}
 	if all, err := parseWindow(b); err != nil || !reflect.DeepEqual(all, want) {
 		t.Errorf("read %v, %v", all, err)
+	}
+	if written := appendWindow(nil, 1, want); !bytes.Equal(written, b) {
+		t.Errorf("wrote %x, want %x", written, b)
 	}
 }
 
@@ -119,11 +122,11 @@ func TestAnOldWindowEndsBeforeTheSequencesWrapAround(t *testing.T) {
 }
 
 func FuzzWindow(f *testing.F) {
-	f.Add(appendWindow(nil, nil))
-	f.Add(appendWindow(nil, []producerWindow{{4000, 3, []sentBatch{{147, 7, 8, 2, 6}, {150, 9, 11, 2, 6}}}}))
+	f.Add(appendWindow(nil, 1, nil))
+	f.Add(appendWindow(nil, 2, []producerWindow{{4000, 3, []sentBatch{{147, 7, 8, 2, 6}, {150, 9, 11, 2, 6}}}}))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if all, err := parseWindow(b); err == nil && b[1] == windowVersion && !bytes.Equal(appendWindow(nil, all), b) {
-			t.Errorf("read %x, write %x", b, appendWindow(nil, all))
+		if all, err := parseWindow(b); err == nil && !bytes.Equal(appendWindow(nil, uint16(b[1]), all), b) {
+			t.Errorf("read %x, write %x", b, appendWindow(nil, uint16(b[1]), all))
 		}
 	})
 }

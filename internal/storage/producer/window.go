@@ -13,13 +13,14 @@ import (
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
-// A .snapshot file has only the last batch of each producer. A .window file has the whole duplicate window, so that a
-// restart or a truncation forgets no batch. It is written with each snapshot, and has its offset. Kafka ignores the file.
-// Big-endian:
+// A .snapshot file has only the last batch of each producer. Two files beside it have the others, so that a restart or a truncation
+// forgets no batch. The .window file has each producer's last five, in version 1, which a node that goes back to 0.8.0 reads too.
+// If some producers also have windows of earlier leader epochs, the .earlier.window file has all their batches, in version 2.
+// Both are written with each snapshot, and have its offset. Kafka ignores them. Big-endian:
 //
 //	0         2       6       10
 //	+---------+-------+-------+---------+-----
-//	| version |  crc  | count | entries |        version 2; crc is CRC-32C of everything after it
+//	| version |  crc  | count | entries |        crc is CRC-32C of everything after it
 //	+---------+-------+-------+---------+-----
 //
 //	entry, 11 bytes and 28 for each of 2 to 20 batches, which are in the order of their offsets; entries rise by producer id:
@@ -30,12 +31,11 @@ import (
 //
 // Version 1 has no leader epochs.
 //
-// The file is used only if each producer's last batch matches the snapshot, which Kafka may have replaced.
+// A file is used only if each producer's last batch matches the snapshot, which Kafka may have replaced.
 const (
 	windowHeaderSize = 10
 	windowEntrySize  = 11
 	windowBatchSize  = 28
-	windowVersion    = 2
 
 	windowBatchSizeV1 = 24
 
@@ -51,9 +51,9 @@ type producerWindow struct {
 	sent  []sentBatch
 }
 
-func appendWindow(dst []byte, all []producerWindow) []byte {
+func appendWindow(dst []byte, version uint16, all []producerWindow) []byte {
 	start := len(dst)
-	dst = binary.BigEndian.AppendUint16(dst, windowVersion)
+	dst = binary.BigEndian.AppendUint16(dst, version)
 	dst = binary.BigEndian.AppendUint32(dst, 0)
 	dst = binary.BigEndian.AppendUint32(dst, uint32(len(all)))
 	for _, w := range all {
@@ -65,7 +65,9 @@ func appendWindow(dst []byte, all []producerWindow) []byte {
 			dst = binary.BigEndian.AppendUint64(dst, uint64(s.lastOffset))
 			dst = binary.BigEndian.AppendUint32(dst, uint32(s.delta))
 			dst = binary.BigEndian.AppendUint64(dst, uint64(s.timestamp))
-			dst = binary.BigEndian.AppendUint32(dst, uint32(s.leaderEpoch))
+			if version == 2 {
+				dst = binary.BigEndian.AppendUint32(dst, uint32(s.leaderEpoch))
+			}
 		}
 	}
 	binary.BigEndian.PutUint32(dst[start+2:], crc32.Checksum(dst[start+6:], castagnoli))
@@ -80,7 +82,7 @@ func parseWindow(b []byte) ([]producerWindow, error) {
 	batchSize := windowBatchSize
 	if v := int16(binary.BigEndian.Uint16(b)); v == 1 {
 		batchSize = windowBatchSizeV1
-	} else if v != windowVersion {
+	} else if v != 2 {
 		return nil, logfile.Malformed("window of version %d", v)
 	}
 	if got, want := crc32.Checksum(b[6:], castagnoli), binary.BigEndian.Uint32(b[2:]); got != want {
@@ -150,20 +152,31 @@ func (ps *State) windowList() []producerWindow {
 	return all
 }
 
-// saveWindow writes the .window file of the end offset, unless it would be empty, and removes those without a snapshot.
+// saveWindow writes the .window files of the end offset, unless they would be empty, and removes those without a snapshot.
 func (ps *State) saveWindow(sync bool) error {
 	if err := ps.removeWindows(func(o Offset) bool { return o == ps.end || ps.lacksSnapshot(o) }); err != nil {
 		return err
 	}
-	all := ps.windowList()
-	if len(all) == 0 {
+	var latest, long []producerWindow
+	for _, w := range ps.windowList() {
+		if len(w.sent) > duplicateWindow {
+			long = append(long, w)
+			w.sent = w.sent[len(w.sent)-duplicateWindow:]
+		}
+		latest = append(latest, w)
+	}
+	if len(latest) == 0 {
 		return nil
 	}
-	if ok, err := ps.writeOptional(logfile.WindowSuffix, appendWindow(nil, all), sync); !ok {
+	if ok, err := ps.writeOptional(logfile.WindowSuffix, appendWindow(nil, 1, latest), sync); !ok {
 		return err
 	}
 	ps.windows = append(ps.windows, ps.end)
-	return nil
+	if len(long) == 0 {
+		return nil
+	}
+	_, err := ps.writeOptional(logfile.EarlierWindowSuffix, appendWindow(nil, 2, long), sync)
+	return err
 }
 
 func (ps *State) lacksSnapshot(offset Offset) bool {
@@ -178,19 +191,20 @@ func (ps *State) removeWindows(which func(Offset) bool) error {
 		if !which(o) {
 			return false
 		}
-		errs = errors.Join(errs, ps.dir.Remove(logfile.Name(o, logfile.WindowSuffix)))
+		for _, suffix := range []string{logfile.EarlierWindowSuffix, logfile.WindowSuffix} {
+			errs = errors.Join(errs, ps.dir.Remove(logfile.Name(o, suffix)))
+		}
 		return true
 	})
 	return errs
 }
 
-// loadWindow restores the duplicate windows from the .window file at the end offset. note says why the file was
-// rejected.
-func (ps *State) loadWindow() (note string, err error) {
-	name := logfile.Name(ps.end, logfile.WindowSuffix)
+// loadWindow restores the duplicate windows from a file at the end offset, if that exists. note says why the file was rejected.
+func (ps *State) loadWindow(suffix string) (note string, err error) {
+	name := logfile.Name(ps.end, suffix)
 	info, err := ps.dir.FS.Stat(ps.dir.Path(name))
 	if errors.Is(err, fs.ErrNotExist) {
-		return name + " is missing", nil
+		return "", nil
 	}
 	if err != nil {
 		return "", err
@@ -237,15 +251,22 @@ func (p *entry) sentLast(b sentBatch) bool {
 	return last == b
 }
 
-// restoreWindow adds the .window file to the snapshot that was just loaded. It removes a file that does not fit, and says why.
+// restoreWindow adds the .window files to the snapshot that was just loaded. It removes a file that does not fit, and says why.
 func (ps *State) restoreWindow() (notes []string, _ error) {
 	if !slices.Contains(ps.windows, ps.end) {
 		return nil, nil
 	}
-	note, err := ps.loadWindow()
-	if note == "" {
+	note, err := ps.loadWindow(logfile.WindowSuffix)
+	if err != nil {
 		return nil, err
 	}
-	notes = []string{"only the last batch of each producer is known: " + note}
-	return notes, ps.removeWindows(func(o Offset) bool { return o == ps.end })
+	if note != "" {
+		notes = []string{"only the last batch of each producer is known: " + note}
+		return notes, ps.removeWindows(func(o Offset) bool { return o == ps.end })
+	}
+	if note, err = ps.loadWindow(logfile.EarlierWindowSuffix); note == "" {
+		return nil, err
+	}
+	notes = []string{"only the last five batches of each producer are known: " + note}
+	return notes, ps.dir.Remove(logfile.Name(ps.end, logfile.EarlierWindowSuffix))
 }
