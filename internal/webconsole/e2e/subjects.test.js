@@ -70,7 +70,7 @@ test('a schema is checked, registered, used by the form of its topic, and delete
   await follow('users');
   await follow('Produce');
   await see('Avro, version 1');
-  await page.waitForFunction("document.querySelector('textarea').value.includes('age')");
+  await page.waitForFunction(() => document.querySelector('textarea')?.value.includes('age'));
   await press('Produce');
   await see('partition 0 at offset 0');
   await audit('produce-by-schema');
