@@ -108,7 +108,8 @@ func TestADryRunChangesNoTable(t *testing.T) {
 	a.produce("bob")
 	a.write("--raw --dry-run", 2, "--raw")
 	must.Eventually(t, "the row is older than a second", func() bool {
-		return strings.Contains(a.run("table run "+a.dir+" --topics t --keep 1s --dry-run", 0, "Would add"), "Would remove 1 row of table t.")
+		plan := a.run("table run "+a.dir+" --topics t --keep 1s --dry-run", 0, "Would add")
+		return strings.Contains(plan, "Would remove 1 row of table t.")
 	})
 	a.has("of ann", "of bob")
 	a.run("table status "+a.dir, 0, "1d")
