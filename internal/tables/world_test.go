@@ -154,19 +154,19 @@ func (w *world) checkComplete(b *bucket) {
 	got, err := b.rows(list)
 	must.Succeed(w, err)
 	if !slices.Equal(got, w.expected()) {
-		w.Fatalf("the table has\n%q, want\n%q", got, w.expected())
+		w.Fatalf("SAFETY: the table has\n%q, want\n%q", got, w.expected())
 	}
 	for key := range b.objects {
 		if strings.HasSuffix(key, ".parquet") {
 			for _, r := range must.Get(cached(b, location+"/"+key, rowsIn)) {
 				if w.erased[r.String()] {
-					w.Fatalf("%s has the erased row %s", key, r)
+					w.Fatalf("SAFETY: %s has the erased row %s", key, r)
 				}
 			}
 		}
 	}
 	if problems := w.problemsOf(b); len(problems) > 0 {
-		w.Fatal(problems)
+		w.Fatal("SAFETY:", problems)
 	}
 }
 
@@ -187,14 +187,14 @@ func (w *world) watch(b *bucket) {
 			got, err = b.rows(lists[len(lists)-1])
 		}
 		if err != nil {
-			w.Errorf("version %d is not whole: %v", version, err)
+			w.Errorf("SAFETY: version %d is not whole: %v", version, err)
 		}
 		got = slices.DeleteFunc(got, func(r string) bool { return w.erased[r] })
 		for partition := range partitions {
 			isOther := func(r string) bool { return r[0] != byte('0'+partition) }
 			have, want := slices.DeleteFunc(slices.Clone(got), isOther), slices.DeleteFunc(w.expected(), isOther)
 			if len(have) > len(want) || !slices.Equal(have, want[:len(have)]) {
-				w.Errorf("version %d has\n%q, which is not the start of\n%q", version, have, want)
+				w.Errorf("SAFETY: version %d has\n%q, which is not the start of\n%q", version, have, want)
 			}
 		}
 	}

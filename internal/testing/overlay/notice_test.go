@@ -82,7 +82,7 @@ type mutant struct {
 
 var (
 	violationLine = regexp.MustCompile(`((SAFETY|LIVENESS|REPORT):|the guard \S+ fired in) .{0,100}`)
-	seedLine      = regexp.MustCompile(`(?:=== RUN   Test(?:Seeds|\w*Histories)/|history_test.go:\d+: seed )(\d+)`)
+	seedLine      = regexp.MustCompile(`(?:=== RUN   Test(?:Seeds|\w*Histories)/(?:seed=)?|history_test.go:\d+: seed )(\d+)`)
 )
 
 // noticed runs seeds up to the first failure, and reports whether that is a violation. The same seed must pass with the rule.
