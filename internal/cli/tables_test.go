@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/parquet-go/parquet-go"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/cli"
 	"github.com/quire-log/quire/internal/command"
@@ -32,8 +34,8 @@ type analyst struct {
 	dir string
 }
 
-func newAnalyst(t *testing.T) analyst {
-	u, _ := newUser(t)
+func newAnalyst(t *testing.T, opts ...quiretest.Option) analyst {
+	u, _ := newUser(t, opts...)
 	u.run("topic create t -p 1", 0, "")
 	return analyst{u, filepath.Join(t.TempDir(), "tables")}
 }
@@ -198,9 +200,11 @@ func TestAnErasureFindsEncodedKeysThatOnlyTheTableHas(t *testing.T) {
 }
 
 func TestARequestStaysUntilItsTablesHaveAppliedIt(t *testing.T) {
-	a := newAnalyst(t)
+	var faults quiretest.Faults
+	a := newAnalyst(t, quiretest.WithFaults(&faults))
 	a.produce("ann")
 	a.write("--keep 1d", 0, "")
+	faults.Inject(quiretest.Fault{API: kmsg.ListGroups, Err: kerr.CoordinatorLoadInProgress, Times: 2})
 	id := regexp.MustCompile(`Request (\w+)`).FindStringSubmatch(a.run("erase --topic t --key ann --yes", 0, "Its table in"))[1]
 	a.run("erase forget --yes "+id, 1, "has not applied the request")
 	a.write("", 0, "and erased 1.")

@@ -67,17 +67,25 @@ func (t *table) announce(ctx context.Context, found *topic) error {
 }
 
 // Find returns the tables of topics, as far as the groups that the caller may describe show them.
+// It waits for a coordinator that is loading or moving, until ctx ends.
 func Find(ctx context.Context, direct *client.Direct, topics []string) (map[string][]Announcement, error) {
 	c := &transfer.Cluster{Direct: direct, ChoosesGroup: func(name string) bool { return strings.HasPrefix(name, GroupPrefix) }}
-	v, err := c.AnyBroker().View(ctx, topics...)
-	if err != nil {
-		return nil, err
-	}
 	var logs []transfer.Log
 	for _, topic := range topics {
 		logs = append(logs, transfer.Log{TopicPartition: client.TopicPartition{Topic: topic}})
 	}
-	groups, err := c.GroupOffsets(ctx, v.Addresses(), logs, false)
+	var groups []transfer.Group
+	err := client.Retry{}.Do(ctx, func() error {
+		v, err := c.AnyBroker().View(ctx, topics...)
+		if err != nil {
+			return err
+		}
+		listed, err := c.GroupOffsets(ctx, v.Addresses(), logs, false)
+		if ctx.Err() == nil || groups == nil { // an attempt that was cut short knows less than the one before
+			groups = listed
+		}
+		return err
+	})
 	found := map[string][]Announcement{}
 	for _, g := range groups {
 		for _, o := range g.Offsets {
