@@ -70,7 +70,7 @@ func (p *planner) noteEndedChecks(context.Context) error {
 
 func endsCheck(v Value) bool {
 	refuses := func(value *string) bool {
-		text := *cmp.Or(value, &v.Default)
+		text := strings.TrimSpace(*cmp.Or(value, &v.Default))
 		if slices.Contains(config.DataValidationKeys, v.Key) {
 			return strings.EqualFold(text, config.RefuseData)
 		}

@@ -75,6 +75,8 @@ func TestAPlanSaysThatValidationEnds(t *testing.T) {
 	} {
 		s.expect(t, text, want)
 	}
+	s.apply(t, `topics: {c: {configs: {schema.value.data.validation: "refuse ", `+ids+`}}}`)
+	s.expect(t, "topics: {c: {configs: {"+ids+"}}}", ends)
 }
 
 func TestNoDeletionHidesFromAPlan(t *testing.T) {
