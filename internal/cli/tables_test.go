@@ -136,6 +136,8 @@ func TestAGapStopsOnlyItsTable(t *testing.T) {
 	a.write("--topics t2", 1, "t-0 has lost 1 offset from 3 on...--continue t...t2: added 1 row")
 	a.run("table status "+a.dir, 1, "--continue t")
 	a.run("table verify "+a.dir, 1, "--continue t")
+	a.write("--continue t --dry-run", 0, "Would add")
+	a.write("--dry-run", 1, "t-0 has lost 1 offset from 3 on...1 of 1 table would not catch up")
 	a.write("--continue t", 0, "added 1 row.")
 	a.run("table verify "+a.dir, 0, "3 rows, of which the topic still has 1.")
 }
@@ -151,6 +153,7 @@ func TestAStoppedTableStillErases(t *testing.T) {
 	a.produce("dan", "eve", "fay", "gil")
 	a.write("", 1, "deleted and created again...another URL")
 	a.run("erase --topic t --key ann --yes", 0, "")
+	a.write("--continue t --dry-run", 1, "partition 0 has another record at offset 2")
 	a.write("--continue t", 1, "partition 0 has another record at offset 2")
 	a.has("of bob", "ann", "cid", "dan")
 
@@ -338,7 +341,9 @@ func TestADamagedFileStopsOnlyItsOwnRows(t *testing.T) {
 	a.produce("dan")
 	a.write("", 1, "is missing...--continue t")
 	a.has("of dan", "bob")
-	a.write("--continue t", 0, "")
+	a.write("--dry-run", 0, "Its last run had a problem:...is missing")
+	a.write("--continue t --dry-run", 0, "Would drop 4 rows of table t")
+	a.write("--continue t", 0, "and dropped 4 with damaged files.")
 	a.run("table verify "+a.dir, 0, "2 rows")
 }
 

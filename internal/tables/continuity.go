@@ -113,34 +113,48 @@ func (t *table) compareLastRecords(ctx context.Context, found *topic) (same int,
 	return same, err
 }
 
-// accept takes the remedy for what has stopped the table. If nothing else has, that is to drop the damaged files.
-func (t *table) accept(ctx context.Context, found *topic) (err error) {
+// accept takes the remedy for what has stopped the table, if the user has asked for that.
+func (t *table) accept(ctx context.Context, found *topic) error {
 	if !t.accepts {
 		return nil
 	}
-	s := &t.state
-	var change iceberg.Change
-	switch {
-	case s.check(found) == nil && !s.Stop.Registry:
-		change.Removed, err = t.damagedFiles(ctx)
-	case found.exists && s.Truncated == "" && !s.isOf(found):
-		err = t.adopt(ctx, found)
-	}
-	if d, differs := errors.AsType[*difference](err); differs {
-		t.problems = append(t.problems, stoppedf("the topic does not continue the table: %s", d.text))
+	dropped, err := t.remedy(ctx, found)
+	if IsStopped(err) {
+		t.problems = append(t.problems, err)
 		return nil
 	} else if err != nil {
 		return err
 	}
-	if len(change.Removed) > 0 {
+	err = t.commit(ctx, iceberg.Change{Removed: dropped})
+	t.accepts, t.trustsRegistry = err != nil, t.state.Stop.Registry
+	if err == nil {
+		rows, _ := iceberg.Totals(dropped)
+		t.done.Dropped += rows
+	}
+	return err
+}
+
+// remedy changes the state in memory so that the table can go on. If nothing else has stopped it, it returns the damaged files to drop.
+func (t *table) remedy(ctx context.Context, found *topic) (dropped []iceberg.File, err error) {
+	s := &t.state
+	switch {
+	case s.check(found) == nil && !s.Stop.Registry:
+		dropped, err = t.damagedFiles(ctx)
+	case found.exists && s.Truncated == "" && !s.isOf(found):
+		err = t.adopt(ctx, found)
+	}
+	if d, differs := errors.AsType[*difference](err); differs {
+		return nil, stoppedf("the topic does not continue the table: %s", d.text)
+	} else if err != nil {
+		return nil, err
+	}
+	if len(dropped) > 0 {
 		s.forgetStarts()
 	}
 	if s.isOf(found) {
 		s.skipToStarts(found)
 	}
-	err = t.commit(ctx, change)
-	t.accepts, t.trustsRegistry = err != nil, s.Stop.Registry
-	return err
+	return dropped, nil
 }
 
 func (t *table) damagedFiles(ctx context.Context) (damaged []iceberg.File, _ error) {

@@ -55,6 +55,7 @@ type Options struct {
 type Progress struct {
 	Topic                string
 	Rows, Flawed, Erased int64 // a flawed row has an error
+	Dropped              int64 // the rows of damaged files
 	Lag                  int64 // offsets, at the last pass
 	// Complete is a time before which the table has all records of its topic. It is zero until that is known.
 	Complete time.Time
@@ -84,32 +85,6 @@ func Start(ctx context.Context, o Options) (*Writer, error) {
 		return nil, err
 	}
 	return w, iceberg.CheckStore(ctx, o.Store)
-}
-
-// A Change is what a Writer would do to a table, beside adding the topic's new records.
-type Change struct {
-	Topic   string
-	Creates bool
-	Removes string // the rows that a shorter Keep removes, in words
-}
-
-// Preview fails where Start would, or where a table cannot be loaded. It writes nothing.
-func Preview(ctx context.Context, o Options) (changes []Change, _ error) {
-	w, err := find(ctx, o)
-	if err != nil {
-		return nil, err
-	}
-	for _, t := range w.tables {
-		if err := t.load(ctx); err != nil && !errors.Is(err, iceberg.ErrNoTable) {
-			return nil, fmt.Errorf("table %s: %w", t.name, err)
-		}
-		t.isConfirmed = true
-		if err := t.checkOptions(); err != nil {
-			return nil, err
-		}
-		changes = append(changes, Change{Topic: t.name, Creates: t.stored == nil, Removes: t.shortening()})
-	}
-	return changes, nil
 }
 
 func find(ctx context.Context, o Options) (*Writer, error) {

@@ -2,7 +2,9 @@ package table
 
 import (
 	"context"
+	"fmt"
 
+	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/tables"
 	"github.com/quire-log/quire/internal/tiered/objectstore"
 )
@@ -17,18 +19,41 @@ func (c *runCommand) preview(ctx context.Context, o tables.Options) error {
 		return blameOptions(err)
 	}
 	var chosen []string
+	stopped := 0
 	for _, change := range changes {
 		chosen = append(chosen, change.Topic)
-		if change.Creates {
-			c.say("Would create table %s/%s.", o.Store.Location(), change.Topic)
-		} else {
-			c.say("Would add the new records to table %s/%s.", o.Store.Location(), change.Topic)
-		}
-		if change.Removes != "" {
-			c.say("Would remove %s.", change.Removes)
+		c.showChange(change)
+		if change.Stop != nil {
+			stopped++
 		}
 	}
+	if stopped > 0 {
+		return fmt.Errorf("%d of %s would not catch up", stopped, command.Count(int64(len(changes)), "table"))
+	}
 	return c.checkTopics(chosen)
+}
+
+func (c *runCommand) showChange(change tables.Change) {
+	table := c.store.Location() + "/" + change.Topic
+	switch {
+	case change.Stop != nil:
+		c.complain(change.Topic, change.Stop)
+	case change.Creates:
+		c.say("Would create table %s.", table)
+	case change.Deleted:
+		c.say("Would add nothing to table %s, because its topic was deleted.", table)
+	default:
+		c.say("Would add the new records to table %s, and apply any new erase requests.", table)
+	}
+	if change.LastStop != "" {
+		c.say("Its last run had a problem: %s.", command.Printable(change.LastStop))
+	}
+	if change.Drops > 0 {
+		c.say("Would drop %s of table %s with its damaged files.", command.Count(change.Drops, "row"), change.Topic)
+	}
+	if change.Removes != "" {
+		c.say("Would remove %s.", change.Removes)
+	}
 }
 
 // A futureDirectory is a store that a run would create, and so is empty.

@@ -61,6 +61,7 @@ func summarize(all []tables.Progress) string {
 		sum.Rows += p.Rows
 		sum.Flawed += p.Flawed
 		sum.Erased += p.Erased
+		sum.Dropped += p.Dropped
 		sum.Lag += p.Lag
 		if p.Err != nil {
 			failing++
@@ -83,6 +84,9 @@ func workOf(p tables.Progress) string {
 	}
 	if p.Erased > 0 {
 		text += fmt.Sprintf(", and erased %d", p.Erased)
+	}
+	if p.Dropped > 0 {
+		text += fmt.Sprintf(", and dropped %d with damaged files", p.Dropped)
 	}
 	return text
 }
