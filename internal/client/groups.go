@@ -10,16 +10,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/private"
 )
 
 const offsetsTopic = "__consumer_offsets"
 
 // AllGroups lists the groups that the user may describe, or fails. ListGroups alone leaves out the groups of a coordinator
-// that is down, and says nothing. The error of a missing coordinator wraps kerr.CoordinatorNotAvailable.
+// that is down or moving, and says nothing.
 func AllGroups(ctx context.Context, cl *kgo.Client) ([]kmsg.ListGroupsResponseGroup, error) {
-	before, err := coordinatorEpochs(ctx, Once(cl))
+	v, err := Once(cl).View(ctx, offsetsTopic)
+	if err != nil {
+		return nil, err
+	}
+	watch, err := WatchCoordinators(ctx, v, func(id int32) Requests { return Once(cl.Broker(int(id))) }, offsetsTopic)
 	if err != nil {
 		return nil, err
 	}
@@ -36,52 +39,7 @@ func AllGroups(ctx context.Context, cl *kgo.Client) ([]kmsg.ListGroupsResponseGr
 		}
 		groups = append(groups, resp.Groups...)
 	}
-	after, err := coordinatorEpochs(ctx, Once(cl))
-	if err != nil {
-		return nil, err
-	}
-	if !slices.Equal(before, after) { // neither its old nor its new broker may have listed it
-		return nil, fmt.Errorf("a group coordinator has moved: %w", kerr.CoordinatorNotAvailable)
-	}
-	return groups, nil
-}
-
-// coordinatorEpochs returns the leader epochs of the offsets topic. They are nil if it does not exist, or may not be described.
-func coordinatorEpochs(ctx context.Context, r Requests) ([]int32, error) {
-	v, err := r.View(ctx, offsetsTopic)
-	if err != nil {
-		return nil, err
-	}
-	var epochs, offline []int32
-	for _, t := range v.Topics {
-		err := kerr.ErrorForCode(t.ErrorCode)
-		if Is(err, kerr.UnknownTopicOrPartition, kerr.TopicAuthorizationFailed) {
-			return nil, nil
-		}
-		if err != nil {
-			return nil, fmt.Errorf("describing %s: %w", offsetsTopic, err)
-		}
-		for _, p := range t.Partitions {
-			epochs = append(epochs, p.LeaderEpoch)
-			if p.Leader < 0 {
-				offline = append(offline, p.Partition)
-			}
-		}
-	}
-	if len(offline) > 0 {
-		return nil, offlineCoordinators(offline)
-	}
-	return epochs, nil
-}
-
-// offlineCoordinators are partitions of the offsets topic without a leader.
-type offlineCoordinators []int32
-
-func (o offlineCoordinators) Unwrap() error { return kerr.CoordinatorNotAvailable }
-
-func (o offlineCoordinators) Error() string {
-	return fmt.Sprintf("the groups in %s of %s are unknown, because no broker leads them; start the brokers that are down",
-		units.Count(int64(len(o)), "partition"), offsetsTopic)
+	return groups, watch.CheckUnmoved(ctx)
 }
 
 // GroupTypes are the types of groups, as ListGroups of this package spells them.

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/deadline"
+	"github.com/quire-log/quire/internal/base/units"
 )
 
 // BeginReport follows Probe in a short command that only reads, and that prefers a partial answer to a wait.
@@ -83,8 +84,7 @@ func (a *Admin) ReachableGroups(ctx context.Context) (groups []kmsg.ListGroupsRe
 		if groups, err = a.ListGroups(ctx, kmsg.NewPtrListGroupsRequest()); err != nil {
 			return nil, nil, err
 		}
-		_, missing = coordinatorEpochs(ctx, a.Requests)
-		return groups, missing, nil
+		return groups, a.checkGroupsAreLed(ctx), nil
 	}
 	v, err := a.View(ctx, offsetsTopic)
 	if err != nil {
@@ -104,6 +104,31 @@ func (a *Admin) ReachableGroups(ctx context.Context) (groups []kmsg.ListGroupsRe
 		groups = append(groups, own...)
 	}
 	return groups, missing, nil
+}
+
+// checkGroupsAreLed fails if a partition of the offsets topic has no leader, as far as the user may describe that topic.
+func (a *Admin) checkGroupsAreLed(ctx context.Context) error {
+	v, err := a.View(ctx, offsetsTopic)
+	if err != nil {
+		return err
+	}
+	var offline int64
+	for _, t := range v.Topics {
+		err := kerr.ErrorForCode(t.ErrorCode)
+		if err != nil && !Is(err, kerr.UnknownTopicOrPartition, kerr.TopicAuthorizationFailed) {
+			return fmt.Errorf("describing %s: %w", offsetsTopic, err)
+		}
+		for _, p := range t.Partitions {
+			if p.Leader < 0 {
+				offline++
+			}
+		}
+	}
+	if offline > 0 {
+		const text = "the groups in %s of %s are unknown, because no broker leads them; start the brokers that are down"
+		return NewError(kerr.CoordinatorNotAvailable, text, units.Count(offline, "partition"), offsetsTopic)
+	}
+	return nil
 }
 
 // CheckCoordinator fails at once if a group has no coordinator, or one that did not answer BeginReport.

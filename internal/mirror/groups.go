@@ -19,14 +19,24 @@ func PartitionOf(o transfer.GroupOffset) client.TopicPartition {
 	return client.TopicPartition{Topic: o.Topic, Partition: o.Partition}
 }
 
-// Groups returns the offsets of the chosen groups in some topics.
+// Groups returns the offsets of the chosen groups in some topics. It leaves out those of a coordinator that is moving.
 func (s *Site) Groups(ctx context.Context, brokers, topics []string) ([]transfer.Group, error) {
+	groups, err := s.Quick.GroupOffsets(ctx, brokers, logsNamed(topics), false)
+	return groups, s.Blame(err)
+}
+
+// AllGroups is Groups for a caller that asks only once. It fails if it may have missed a group.
+func (s *Site) AllGroups(ctx context.Context, v *client.View, topics []string) ([]transfer.Group, error) {
+	groups, err := s.Quick.AllGroupOffsets(ctx, v, logsNamed(topics))
+	return groups, s.Blame(err)
+}
+
+func logsNamed(topics []string) []transfer.Log {
 	logs := make([]transfer.Log, len(topics))
 	for i, topic := range topics {
 		logs[i].Topic = topic
 	}
-	groups, err := s.Quick.GroupOffsets(ctx, brokers, logs, false)
-	return groups, s.Blame(err)
+	return logs
 }
 
 // Within returns the offsets in the partitions of ends, none of them beyond its end. keeps I5

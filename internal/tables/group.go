@@ -80,10 +80,7 @@ func Find(ctx context.Context, direct *client.Direct, topics []string) (map[stri
 		if err != nil {
 			return err
 		}
-		listed, err := c.GroupOffsets(ctx, v.Addresses(), logs, false)
-		if ctx.Err() == nil || groups == nil { // an attempt that was cut short knows less than the one before
-			groups = listed
-		}
+		groups, err = c.AllGroupOffsets(ctx, v, logs)
 		return err
 	})
 	found := map[string][]Announcement{}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"fmt"
 	"reflect"
 	"slices"
 	"time"
@@ -41,11 +40,14 @@ type Cut struct {
 // TakeCut reads the committed offsets and then the high watermarks. With canPause, transaction commits are paused meanwhile. keeps I1
 func (c *Cluster) TakeCut(ctx context.Context, v *client.View, logs []Log, id string, canPause bool) (*Cut, error) {
 	brokers := v.Addresses()
-	before, hidden, err := c.coordinators(ctx, v, canPause)
+	watch, err := c.watchCoordinators(ctx, v, kmeta.OffsetsLog.String(), kmeta.TransactionsLog.String())
 	if err != nil {
 		return nil, err
 	}
-	k := &Cut{Time: time.Now(), Point: Paused, CoordinatorsHidden: hidden}
+	if canPause && len(watch.Hidden) > 0 {
+		return nil, ResponseError(kerr.TopicAuthorizationFailed.Code, nil, "describing %s", watch.Hidden[0])
+	}
+	k := &Cut{Time: time.Now(), Point: Paused, CoordinatorsHidden: slices.Contains(watch.Hidden, kmeta.OffsetsLog.String())}
 	read := func() (err error) {
 		if k.Groups, err = c.GroupOffsets(ctx, brokers, logs, false); err == nil {
 			k.Ends, err = c.ListOffsets(ctx, logs, client.HighWatermark)
@@ -62,8 +64,8 @@ func (c *Cluster) TakeCut(ctx context.Context, v *client.View, logs []Log, id st
 		return nil, err
 	}
 	// The pause, or the listing of the groups, may have missed a coordinator that moved to another broker.
-	if after, _, err := c.coordinators(ctx, v, canPause); err != nil || after != before {
-		return nil, cmp.Or(err, client.Transientf("a coordinator moved while the offsets were read"))
+	if err := watch.CheckUnmoved(ctx); err != nil {
+		return nil, RequestError(err, "reading the metadata")
 	}
 	return k, nil
 }
@@ -107,39 +109,7 @@ func (c *Cluster) checkIdle(ctx context.Context, brokers []string, logs []Log, k
 	return Idle, nil
 }
 
-// coordinators returns a text that changes whenever a group or transaction coordinator moves. It fails unless all brokers agree on
-// the coordinators, and v has them all. Without strict, the client may lack Describe on the internal topics; hidden then reports
-// that it lacks it on the offsets topic.
-func (c *Cluster) coordinators(ctx context.Context, v *client.View, strict bool) (_ string, hidden bool, _ error) {
-	brokers := v.Addresses()
-	seen, denied := make([]string, len(brokers)), make([]bool, len(brokers))
-	err := InParallel(brokers, func(i int, address string) error {
-		own, err := c.At(address).View(ctx, kmeta.OffsetsLog.String(), kmeta.TransactionsLog.String())
-		if err != nil {
-			return RequestError(err, "reading the metadata")
-		}
-		var leaders []string
-		for _, t := range own.Topics {
-			if !strict && t.ErrorCode == kerr.TopicAuthorizationFailed.Code {
-				denied[i] = denied[i] || *t.Topic == kmeta.OffsetsLog.String()
-				continue
-			}
-			if t.ErrorCode != 0 && t.ErrorCode != kerr.UnknownTopicOrPartition.Code {
-				return ResponseError(t.ErrorCode, nil, "describing %s", *t.Topic)
-			}
-			for _, p := range t.Partitions {
-				if v.Brokers[p.Leader] == "" {
-					return client.Transientf("%s-%d has no leader", *t.Topic, p.Partition)
-				}
-				leaders = append(leaders, fmt.Sprint(*t.Topic, p.Partition, p.Leader, p.LeaderEpoch))
-			}
-		}
-		slices.Sort(leaders)
-		seen[i] = fmt.Sprint(leaders)
-		return nil
-	})
-	if err == nil && len(slices.Compact(seen)) > 1 {
-		err = client.Transientf("the brokers disagree on the coordinators")
-	}
-	return seen[0], slices.Contains(denied, true), err
+func (c *Cluster) watchCoordinators(ctx context.Context, v *client.View, topics ...string) (*client.CoordinatorWatch, error) {
+	watch, err := client.WatchCoordinators(ctx, v, func(id int32) client.Requests { return c.At(v.Brokers[id]) }, topics...)
+	return watch, RequestError(err, "reading the metadata")
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/private"
 )
 
@@ -31,8 +32,22 @@ type GroupOffset struct {
 	Metadata  string `json:"metadata,omitempty"`
 }
 
+// AllGroupOffsets is GroupOffsets for a caller that asks only once. It fails if it may have missed a group.
+func (c *Cluster) AllGroupOffsets(ctx context.Context, v *client.View, logs []Log) ([]Group, error) {
+	watch, err := c.watchCoordinators(ctx, v, kmeta.OffsetsLog.String())
+	if err != nil {
+		return nil, err
+	}
+	groups, err := c.GroupOffsets(ctx, v.Addresses(), logs, false)
+	if err != nil {
+		return nil, err
+	}
+	return groups, RequestError(watch.CheckUnmoved(ctx), "reading the metadata")
+}
+
 // GroupOffsets returns the committed offsets of consumer groups, and the start offsets of share groups, in the logs' topics.
 // The groups are sorted by name. stable sets RequireStable, which makes a pending transactional commit an error.
+// It leaves out the groups of a coordinator that is moving.
 func (c *Cluster) GroupOffsets(ctx context.Context, brokers []string, logs []Log, stable bool) (all []Group, _ error) {
 	var mu sync.Mutex
 	byName, topics := map[string]Group{}, map[string]bool{}

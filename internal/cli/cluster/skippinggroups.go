@@ -8,7 +8,6 @@ import (
 	"github.com/quire-log/quire/internal/base/textfile"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
-	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/transfer"
 )
 
@@ -68,15 +67,7 @@ func (c *clusterCommand) readGroups(ctx context.Context, ends transfer.Offsets, 
 		if err != nil {
 			return err
 		}
-		// No broker lists the groups of a partition without a leader.
-		if t := v.Topics[kmeta.OffsetsLog.String()]; t != nil {
-			for _, p := range t.Partitions {
-				if p.Leader < 0 {
-					return client.Transientf("%s-%d has no leader", kmeta.OffsetsLog, p.Partition)
-				}
-			}
-		}
-		groups, err = cluster.GroupOffsets(ctx, v.Addresses(), logs, false)
+		groups, err = cluster.AllGroupOffsets(ctx, v, logs)
 		return err
 	})
 	return groups, err

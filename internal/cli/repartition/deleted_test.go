@@ -124,7 +124,7 @@ func TestFinishLeavesOutNoGroup(t *testing.T) {
 	j := w.newJob(options{Finish: true}, io.Discard)
 	must.Succeed(t, j.inspect(t.Context()))
 	j.patience = time.Second
-	if _, err := j.groups(t.Context()); err == nil || !strings.Contains(err.Error(), "no broker leads them") {
+	if _, err := j.groups(t.Context()); err == nil || !strings.Contains(err.Error(), "has no leader; start the brokers that are down") {
 		t.Errorf("listing the groups: %v", err)
 	}
 	j.close()

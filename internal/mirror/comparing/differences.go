@@ -33,7 +33,7 @@ func (v *verification) checkGroups(ctx context.Context, names []string, running 
 	}
 	var groups []transfer.Group
 	err := v.retry(ctx, func() (err error) {
-		groups, err = v.Source.Groups(ctx, v.from.Addresses(), names)
+		groups, err = v.Source.AllGroups(ctx, v.from.View, names)
 		return err
 	})
 	if err != nil {

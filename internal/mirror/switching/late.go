@@ -209,7 +209,7 @@ func (r *Reversal) rescueGroups(
 	if len(common) == 0 {
 		return nil
 	}
-	groups, err := r.Target.Groups(ctx, target.Addresses(), diverged)
+	groups, err := r.Target.AllGroups(ctx, target.View, diverged)
 	if err != nil {
 		return err
 	}
@@ -246,7 +246,7 @@ func (r *Reversal) warnOfGroups(ctx context.Context, target mirror.Survey) ([]st
 	if err != nil {
 		return nil, r.Target.Blame(err)
 	}
-	groups, err := r.Target.GroupOffsets(ctx, target.Addresses(), logs, false)
+	groups, err := r.Target.AllGroupOffsets(ctx, target.View, logs)
 	var lost []string
 	for _, g := range groups {
 		if !r.Group(g.Name) {

@@ -299,6 +299,7 @@ func (p *Promotion) findLate(ctx context.Context, result *PromotionResult) error
 	if err != nil {
 		return err
 	}
+	result.Late = nil // of an earlier attempt
 	for _, f := range forks {
 		f.At = min(f.At, stable[f.Original.Log.TopicPartition]) // a failover has aborted what the source can still commit
 		if f.Diverged() {
@@ -325,7 +326,7 @@ func (p *Promotion) findLateGroups(ctx context.Context, source mirror.Survey, fo
 	if len(common) == 0 || p.NoGroups {
 		return nil, nil
 	}
-	groups, err := p.Source.Groups(ctx, source.Addresses(), p.unclosed)
+	groups, err := p.Source.AllGroups(ctx, source.View, p.unclosed)
 	if groups = mirror.Within(groups, common); err != nil || len(groups) == 0 {
 		return nil, err
 	}

@@ -136,7 +136,7 @@ func (r *Reversal) checkSettled(ctx context.Context, target mirror.Survey, names
 
 // prepareState leaves the state log as a mirror would have that had made these copies.
 func (r *Reversal) prepareState(ctx context.Context, source, target mirror.Survey, names []string) error {
-	groups, err := r.Target.Groups(ctx, target.Addresses(), names)
+	groups, err := r.Target.AllGroups(ctx, target.View, names)
 	if err != nil {
 		return err
 	}
