@@ -342,8 +342,8 @@ func TestADamagedFileStopsOnlyItsOwnRows(t *testing.T) {
 	a.write("", 1, "is missing...--continue t")
 	a.has("of dan", "bob")
 	a.write("--dry-run", 0, "Its last run had a problem:...is missing")
-	a.write("--continue t --dry-run", 0, "Would drop 4 rows of table t")
-	a.write("--continue t", 0, "and dropped 4 with damaged files.")
+	a.write("--continue t --dry-run", 0, "Would drop 1 row of table t")
+	a.write("--continue t", 0, "and dropped 1 with damaged files.")
 	a.run("table verify "+a.dir, 0, "2 rows")
 }
 
