@@ -14,6 +14,8 @@
 //	I9  a shard whose records are not committed fails no request to other shards. Listings include its latest state, which is the
 //	    exception to I2. That state can confirm an open transaction, but never causes an abort
 //	I10 from transaction version 2, no write or commit marker joins an earlier transaction of its producer; that is aborted first
+//	I11 a refusal that ends a producer or its transaction waits until the in-sync followers have shown that this broker still
+//	    leads, unless the producer's epoch is older than the coordinator's
 //
 // Connections, request decoding and the controller are not known here.
 //

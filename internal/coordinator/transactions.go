@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -111,7 +112,7 @@ func (t *Transactions) AddPartitions(
 			return kerr.ConcurrentTransactions.Code
 		}
 	}
-	return t.retryConcurrent(ctx, p.TransactionalID, func() int16 {
+	code := t.retryConcurrent(ctx, p.TransactionalID, func() int16 {
 		if before != nil {
 			before()
 		}
@@ -123,6 +124,7 @@ func (t *Transactions) AddPartitions(
 		}
 		return answer
 	})
+	return t.confirmed(p, code)
 }
 
 // retryConcurrent repeats try while it returns CONCURRENT_TRANSACTIONS, for at most retryMax.
@@ -160,6 +162,11 @@ func (t *Transactions) VerifyPartitions(p txn.Producer, partitions []kmeta.TxnPa
 	if err != nil {
 		return nil, err.Code
 	}
+	if i := slices.IndexFunc(answer, func(code int16) bool { return code != 0 }); i >= 0 {
+		if code := t.confirmed(p, answer[i]); code != answer[i] {
+			return nil, code
+		}
+	}
 	return answer, 0
 }
 
@@ -180,7 +187,8 @@ func (t *Transactions) InitProducerID(ctx context.Context, r txn.Init) txn.Initi
 		}
 		switch {
 		case code != 0:
-			return txn.Initialised{Code: code, ProducerID: -1, ProducerEpoch: -1}
+			p := txn.Producer{TransactionalID: r.TransactionalID, ID: r.ProducerID, Epoch: r.ProducerEpoch}
+			return txn.Initialised{Code: t.confirmed(p, code), ProducerID: -1, ProducerEpoch: -1}
 		case !result.NeedsID:
 			return result
 		}
@@ -189,6 +197,12 @@ func (t *Transactions) InitProducerID(ctx context.Context, r txn.Init) txn.Initi
 
 // EndTxn commits or aborts. It returns when the decision is committed; the markers follow.
 func (t *Transactions) EndTxn(ctx context.Context, r txn.End) txn.Ended {
+	ended := t.decideEnd(ctx, r)
+	ended.Code = t.confirmed(r.Producer, ended.Code) // afterwards, so that no pause of the commits waits for it
+	return ended
+}
+
+func (t *Transactions) decideEnd(ctx context.Context, r txn.End) txn.Ended {
 	if r.Commit {
 		if !t.commits.enter(ctx) {
 			return txn.Ended{Code: kerr.CoordinatorNotAvailable.Code, ProducerID: -1, ProducerEpoch: -1}
