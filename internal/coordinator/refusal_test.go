@@ -23,7 +23,8 @@ func TestOnlyACoordinatorThatStillLeadsEndsAProducer(t *testing.T) {
 		refusal *kerr.Error
 	}{
 		"commit": {func(c *Transactions) int16 {
-			return c.EndTxn(context.Background(), txn.End{Producer: txn.Producer{TransactionalID: "x", Epoch: 1}, Commit: true, Version: txn.V2}).Code
+			current := txn.Producer{TransactionalID: "x", Epoch: 1}
+			return c.EndTxn(context.Background(), txn.End{Producer: current, Commit: true, Version: txn.V2}).Code
 		}, kerr.InvalidTxnState},
 		"add": {func(c *Transactions) int16 {
 			return c.AddPartitions(context.Background(), ahead, partitions, txn.V2, nil)
@@ -33,7 +34,8 @@ func TestOnlyACoordinatorThatStillLeadsEndsAProducer(t *testing.T) {
 			return append(each, all)[0]
 		}, kerr.ProducerFenced},
 		"resume": {func(c *Transactions) int16 {
-			return c.InitProducerID(context.Background(), txn.Init{TransactionalID: "x", TimeoutMs: 60_000, ProducerEpoch: ahead.Epoch}).Code
+			resume := txn.Init{TransactionalID: "x", TimeoutMs: 60_000, ProducerEpoch: ahead.Epoch}
+			return c.InitProducerID(context.Background(), resume).Code
 		}, kerr.ProducerFenced},
 	} {
 		t.Run(name, func(t *testing.T) {
